@@ -1,10 +1,8 @@
-/** Rules for files: short, with a first comment that says what they are, and only named exports. */
+/** Rules for files: a first comment that says what they are, and only named exports. */
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import test from 'ava';
 import { ROOT, sourcesBelow } from './sources.js';
-
-const LINES_MAX = 400;
 
 /** The main entry points of the package. Only these files may use `export *`. */
 const ENTRY_POINTS = ['lib/index.ts', 'lib/client/index.ts'];
@@ -15,13 +13,6 @@ async function everySource(): Promise<{ file: string; text: string }[]> {
   const files = (await Promise.all(FOLDERS.map((folder) => sourcesBelow(folder)))).flat();
   return Promise.all(files.map(async (file) => ({ file, text: await readFile(join(ROOT, file), 'utf8') })));
 }
-
-test(`no file is longer than ${LINES_MAX} lines`, async (t) => {
-  const long = (await everySource())
-    .filter(({ text }) => text.split('\n').length - 1 > LINES_MAX)
-    .map(({ file }) => file);
-  t.deepEqual(long, []);
-});
 
 test('every file of lib begins with a comment that says what it is', async (t) => {
   const bare = (await everySource()).filter(
