@@ -1,10 +1,12 @@
 /** The events of a running node. */
 import type { EventEmitter } from 'node:events';
-import type { DrainProgress, NodeState } from '../core/api.js';
+import type { DrainProgress, NodeInfo, NodeState } from '../core/api.js';
 import type { ChannelEvent, MemberEvent, PresenceEvent, UserEvent } from '../core/presence/types.js';
 
 export interface NodeEvents {
   state: [NodeState];
+  /** A node of the cluster is new or has changed its state, as this node sees it. */
+  member: [member: Pick<NodeInfo, 'id' | 'state'>];
   /** How far a drain has come. */
   drain: [DrainProgress];
   /**

@@ -223,7 +223,10 @@ export class Node extends AppCalls {
       },
       onDrainProgress: (progress) => void setImmediate(() => this.emit('drain', progress)),
       onSuperseded: (generation) => void setImmediate(() => this.#onLaterGeneration(generation)),
-      onEvent: (event) => this.#log(event.type, describeEvent(event)),
+      onEvent: (event) => {
+        this.#log(event.type, describeEvent(event));
+        if (event.type === 'member') setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
+      },
       log: (topic, text) => this.#log(topic, text),
     };
   }
