@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
-import { unreadInputBytes } from '../../lib/node/transports/frames.js';
+import { unreadInputBytes } from '../../lib/node/transports/ws-internals.js';
 
 test('an incomplete message counts as memory of its client only until the connection ends', async (t) => {
   const server = new WebSocketServer({ host: '127.0.0.1', port: 0 });

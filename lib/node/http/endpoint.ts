@@ -15,6 +15,7 @@ import type { NodeContext } from '../node-context.js';
 import { ClientSocket } from '../transports/client-socket.js';
 import type { UpgradeRequest } from '../transports/upgrade-request.js';
 import { WebSocketConnection } from '../transports/websocket.js';
+import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals.js';
 import { LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
@@ -77,7 +78,7 @@ export class HttpEndpoint {
     this.#peerSockets = new WebSocketServer({
       ...commonOptions,
       // raised once the link is up
-      maxPayload: LIMITS.handshakeBytesMax,
+      maxPayload: NEW_LINK_PAYLOAD_MAX,
       handleProtocols: (offered) => (offered.has(PEER_SUBPROTOCOL) ? PEER_SUBPROTOCOL : false),
     });
     for (const server of [this.#clientSockets, this.#peerSockets]) server.on('wsClientError', onBadHandshake);
@@ -140,6 +141,7 @@ export class HttpEndpoint {
       if (request.headers.origin !== undefined) throw new HalodError('forbidden', 'this path is for other nodes');
       this.#peerSockets.handleUpgrade(request, socket, head, (ws) => {
         socket.off('error', destroy);
+        rememberSocket(ws, request.socket);
         links.accept(ws, request);
       });
       return;
@@ -155,6 +157,7 @@ export class HttpEndpoint {
     this.#clientSockets.handleUpgrade(request, socket, head, (ws) => {
       isOpen = true;
       socket.off('error', destroy);
+      rememberSocket(ws, request.socket);
       new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context);
     });
     // `handleUpgrade` has already called back, unless it refused the handshake

@@ -6,7 +6,8 @@ import type { RawData, WebSocket } from 'ws';
 import { CLOSE } from '../../wire/errors.js';
 import { HandshakeError, type Refusal, type RefusalCode, type Role, refusalReason } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
-import { binaryFrame, bypassesWs, limitPayload, maskedFrame, socketOf } from '../transports/frames.js';
+import { binaryFrame, maskedFrame } from '../transports/frames.js';
+import { bypassesWs, limitPayload, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
 import type { LinkCipher } from './link-cipher.js';
 
@@ -80,6 +81,7 @@ export class PeerLink {
     this.#handshake = new Handshake(role, self, secretIndex);
     this.#timer = setTimeout(() => this.#timeOut(), LIMITS.handshakeMs);
     socket.on('message', (data: RawData, isBinary: boolean) => this.#onMessage(data as Buffer, isBinary));
+    socket.on('upgrade', (response) => rememberSocket(socket, response.socket));
     socket.on('pong', () => {
       this.missedKeepAlives = 0;
     });
@@ -206,9 +208,7 @@ export class PeerLink {
     clearTimeout(this.#timer);
     this.#cipher = this.#handshake!.cipher;
     // until now, only messages as small as those of the handshake were allowed
-    if (!limitPayload(this.#socket, LIMITS.peerFrameBytesMax)) {
-      return this.reject({ code: 'protocol', text: 'the installed version of ws does not support links' });
-    }
+    limitPayload(this.#socket, LIMITS.peerFrameBytesMax);
     this.#handshake = null;
     this.upAt = performance.now();
     const refusal = this.#owner.onReady(this, peer);

@@ -11,6 +11,7 @@ import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Log } from '../log.js';
+import { NEW_LINK_PAYLOAD_MAX } from '../transports/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import { isGone, type LinkEnd, type LinkOwner, PeerLink } from './link.js';
@@ -326,7 +327,7 @@ export class PeerLinks implements LinkOwner {
     try {
       socket = new WebSocket(address.url, PEER_SUBPROTOCOL, {
         perMessageDeflate: false,
-        maxPayload: LIMITS.handshakeBytesMax,
+        maxPayload: NEW_LINK_PAYLOAD_MAX,
         handshakeTimeout: LIMITS.handshakeMs,
         followRedirects: false,
         generateMask: noMask,

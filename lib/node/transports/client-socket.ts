@@ -3,7 +3,7 @@
  * idle connection, and a look-up for each message. While it is paused, it also keeps the frames that ws still emits.
  */
 import { WebSocket } from 'ws';
-import { parseRest, stopParsing } from './frames.js';
+import { parseRest, stopParsing } from './ws-internals.js';
 
 /** Receives the frames of a client. */
 export interface FrameReceiver {

@@ -1,9 +1,7 @@
 /**
  * Encodes messages for sockets. All readers of a channel get an entry one after the other, so a cache of only the latest entry
- * is enough to encode each entry once per framing. Access to internals of ws is here too.
+ * is enough to encode each entry once per framing.
  */
-import type { Socket } from 'node:net';
-import { WebSocket } from 'ws';
 import type { ServerMessage } from '../../wire/client.js';
 import { entryFields, messageJson, serverJson } from '../../wire/codec-client.js';
 import { entryMsgpack, serverMsgpack } from '../../wire/codec-client-msgpack.js';
@@ -208,66 +206,6 @@ const REASON_BYTES_MAX = 123;
 export function closeReason(text: string): Buffer {
   const bytes = Buffer.alloc(REASON_BYTES_MAX);
   return bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written);
-}
-
-/** Whether frames can be written directly to the socket, which depends on internals of ws. */
-export const bypassesWs = typeof (WebSocket.prototype as unknown as { setSocket?: unknown }).setSocket === 'function';
-
-/** The socket under an open WebSocket. */
-export function socketOf(ws: WebSocket): Socket | null {
-  const { _socket } = ws as unknown as { _socket?: Socket | null };
-  return ws.readyState === WebSocket.OPEN && _socket ? _socket : null;
-}
-
-interface Receiver {
-  _maxPayload?: unknown;
-  /** While true, ws continues with the next frame in its buffer. */
-  _loop?: boolean;
-  /** Bytes in the buffer of ws, and of the fragments of a message before them. */
-  readonly _bufferedBytes?: number;
-  readonly _messageLength?: number;
-  readonly writable?: boolean;
-  write?(bytes: Buffer): boolean;
-}
-
-function receiverOf(ws: WebSocket): Receiver | null {
-  return (ws as unknown as { readonly _receiver?: Receiver | null })._receiver ?? null;
-}
-
-/**
- * Sets the maximum message size from now on. ws only supports this when the connection is created, so this sets an internal
- * field. Returns false if this version of ws does not have it.
- */
-export function limitPayload(ws: WebSocket, bytes: number): boolean {
-  const receiver = receiverOf(ws);
-  if (typeof receiver?._maxPayload !== 'number') return false;
-  receiver._maxPayload = bytes;
-  return true;
-}
-
-const NO_BYTES = Buffer.alloc(0);
-
-/**
- * Stops the parser of ws after the current frame, until `parseRest`. Otherwise it could turn the rest of its buffer into
- * thousands of small frames, which take ten times the memory, and other clients would have to wait meanwhile.
- */
-export function stopParsing(ws: WebSocket): void {
-  const receiver = receiverOf(ws);
-  if (receiver?._loop === true) receiver._loop = false;
-}
-
-export function parseRest(ws: WebSocket): void {
-  const receiver = receiverOf(ws);
-  if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write?.(NO_BYTES);
-}
-
-/**
- * Bytes that a client has sent and ws has not passed on: of an incomplete message, or of frames that wait during a pause. 0 once
- * the connection has ended, because ws will never pass them on.
- */
-export function unreadInputBytes(ws: WebSocket): number {
-  const receiver = ws.readyState === WebSocket.CLOSED ? null : receiverOf(ws);
-  return receiver === null ? 0 : (receiver._bufferedBytes ?? 0) + (receiver._messageLength ?? 0);
 }
 
 /** The payload of a frame from this module, to send it through ws. */

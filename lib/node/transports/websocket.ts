@@ -19,22 +19,19 @@ import type { NodeContext } from '../node-context.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
 import { ClientConnection } from './connection.js';
 import {
-  bypassesWs,
   type ClientFrame,
   closeCodeOf,
   closeReason,
   frameOf,
   isPong,
-  limitPayload,
   PING_FRAME,
   payloadOf,
   pongFrame,
   serverFrame,
-  socketOf,
-  unreadInputBytes,
 } from './frames.js';
 import { startPositionsOf } from './start-positions.js';
 import type { UpgradeRequest } from './upgrade-request.js';
+import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
 
 /** The connection whose frame is being read. One variable is enough for all, because reading a frame is not interrupted. */
 let readingFrom: WebSocketConnection | null = null;

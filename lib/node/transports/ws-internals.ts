@@ -1,0 +1,90 @@
+/**
+ * All use of private parts of the package ws. They save time and memory, but a node also works with a version of ws that has
+ * none of them.
+ */
+import type { Socket } from 'node:net';
+import * as wsPackage from 'ws';
+import { WebSocket } from 'ws';
+import { LIMITS } from '../../wire/limits.js';
+
+/** Whether frames can be written directly to the socket, which depends on internals of ws. */
+export const bypassesWs = typeof (WebSocket.prototype as unknown as { setSocket?: unknown }).setSocket === 'function';
+
+/** Only has entries if ws does not have the field `_socket`, because they cost memory for each connection. */
+const sockets = new WeakMap<WebSocket, Socket>();
+
+/** Must be called for each WebSocket, with the socket of its upgrade. */
+export function rememberSocket(ws: WebSocket, socket: Socket): void {
+  if (!('_socket' in ws)) sockets.set(ws, socket);
+}
+
+/** The socket under an open WebSocket. */
+export function socketOf(ws: WebSocket): Socket | null {
+  if (ws.readyState !== WebSocket.OPEN) return null;
+  return (ws as unknown as { _socket?: Socket | null })._socket ?? sockets.get(ws) ?? null;
+}
+
+interface Receiver {
+  _maxPayload?: unknown;
+  /** While true, ws continues with the next frame in its buffer. */
+  _loop?: boolean;
+  /** Bytes in the buffer of ws, and of the fragments of a message before them. */
+  readonly _bufferedBytes?: number;
+  readonly _messageLength?: number;
+  readonly writable?: boolean;
+  write?(bytes: Buffer): boolean;
+}
+
+function receiverOf(ws: WebSocket): Receiver | null {
+  return (ws as unknown as { readonly _receiver?: Receiver | null })._receiver ?? null;
+}
+
+/**
+ * Sets the maximum message size from now on. ws only supports this when the connection is created, so this sets an internal
+ * field. Without that field, the connection keeps the limit that it was created with.
+ */
+export function limitPayload(ws: WebSocket, bytes: number): void {
+  const receiver = receiverOf(ws);
+  if (typeof receiver?._maxPayload === 'number') receiver._maxPayload = bytes;
+}
+
+/** Whether `limitPayload` has an effect. ws has no other way to ask for this before a connection exists. */
+function canLimitPayload(): boolean {
+  const { Receiver } = wsPackage as { Receiver?: new () => Receiver };
+  try {
+    // `null` as the address creates a WebSocket that does not connect
+    return (
+      '_receiver' in new WebSocket(null as never, undefined, {}) && typeof new Receiver!()._maxPayload === 'number'
+    );
+  } catch {
+    return false;
+  }
+}
+
+/** The maximum message size of a new link between nodes. It is small until the handshake ends, if it can be raised then. */
+export const NEW_LINK_PAYLOAD_MAX = canLimitPayload() ? LIMITS.handshakeBytesMax : LIMITS.peerFrameBytesMax;
+
+const NO_BYTES = Buffer.alloc(0);
+
+/**
+ * Stops the parser of ws after the current frame, until `parseRest`. Otherwise it could turn the rest of its buffer into
+ * thousands of small frames, which take ten times the memory, and other clients would have to wait meanwhile.
+ */
+export function stopParsing(ws: WebSocket): void {
+  const receiver = receiverOf(ws);
+  if (receiver?._loop === true) receiver._loop = false;
+}
+
+export function parseRest(ws: WebSocket): void {
+  const receiver = receiverOf(ws);
+  if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write?.(NO_BYTES);
+}
+
+/**
+ * Bytes that a client has sent and ws has not passed on: of an incomplete message, or of frames that wait during a pause. 0 once
+ * the connection has ended, because ws will never pass them on.
+ */
+export function unreadInputBytes(ws: WebSocket): number {
+  const receiver = ws.readyState === WebSocket.CLOSED ? null : receiverOf(ws);
+  return receiver === null ? 0 : (receiver._bufferedBytes ?? 0) + (receiver._messageLength ?? 0);
+}
