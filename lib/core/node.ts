@@ -362,7 +362,7 @@ export class Core implements NodeCore {
     this.channels.setTable(table, live, now);
     this.channels.setNextTable(this.placement.nextTable, now);
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
-    for (const id of this.#live) if (!live.some((m) => m.id === id)) this.#inbox.onPeerReset(id, now);
+    for (const id of this.#live) if (!live.some((m) => m.id === id)) this.#inbox.onPeerGone(id, now);
     this.#live = members.map((m) => m.id);
     this.#storeMembers(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;

@@ -71,14 +71,20 @@ export class PeerInbox {
     }
   }
 
-  /** The link broke, or a new one is open, so requests that were in flight may be lost. */
+  /** The link broke, or a new one is open, so requests that were in flight may be lost, in both directions. */
   onPeerReset(peer: NodeId, now: number): void {
+    this.#parts.publishRouter.onPeerReset(peer);
+    this.#parts.queries.onPeerReset(peer);
+    this.onPeerGone(peer, now);
+  }
+
+  /** The peer has failed or left. Its own requests are still answered, because a node that leaves waits for these answers. */
+  onPeerGone(peer: NodeId, now: number): void {
     this.#parts.feeds.onPeerReset(peer, now);
     this.#parts.peerReaders.onPeerReset(peer);
-    this.#parts.publishRouter.onPeerReset(peer);
+    this.#parts.publishRouter.onPeerGone(peer);
     this.#parts.remoteReads.onPeerReset(peer, now);
     this.#parts.handover.onPeerReset(peer);
-    this.#parts.queries.onPeerReset(peer);
     this.#parts.presence.onPeerReset(peer, now);
   }
 }

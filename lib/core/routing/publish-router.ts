@@ -289,11 +289,16 @@ export class PublishRouter {
     else this.#blocked.delete(channel);
   }
 
-  /** The link broke, or a new one opened. Publishes in flight may be stored or not, and are sent again with the same id. */
+  /** The link broke, or a new one opened. The peer has given up the publishes that it sent over the old one. */
   onPeerReset(peer: NodeId): void {
     this.#linkNumbers.delete(peer);
     this.#linkNumbers.set(peer, ++this.#linkCount);
     if (this.#linkNumbers.size > LIMITS.membersMax) this.#linkNumbers.delete(this.#linkNumbers.keys().next().value!);
+    this.onPeerGone(peer);
+  }
+
+  /** The peer will not answer. Publishes in flight to it may be stored or not, and are sent again with the same id. */
+  onPeerGone(peer: NodeId): void {
     for (const [slot, owner] of this.#confirmedOwners) if (owner === peer) this.#confirmedOwners.delete(slot);
     for (const [req, publish] of this.#forwarded) {
       if (publish.sentTo === peer) {
