@@ -326,3 +326,24 @@ test('a query without an answer fails at its deadline', (t) => {
   s.advance(CLIENT_LIMITS.queryMs + 1_000);
   t.like(answers, [{ error: { code: 'timeout' } }]);
 });
+
+for (const others of ['ended', 'order', 'publisher-unknown'] as const) {
+  test(`all publishes to an ended channel fail with the first answer, if it says \`${others}\` for the later ones`, (t) => {
+    const { s, connection } = connected();
+    const results = Array.from({ length: 100 }, (_, n) => s.publish('job', String(n)));
+    const retry = s.publish('job', '0', 'stored-before');
+    answer(s, connection, takeFrames(s)[0]!, ({ seq }) => refused(seq === 1 ? 'ended' : others));
+    for (const { outcome } of results) t.deepEqual(outcome, refused('ended'));
+    answer(s, connection, takeFrames(s)[0]!, stored);
+    t.like(retry.outcome, { id: 'stored-before' });
+  });
+}
+
+test('a refused publish does not delay the next one', (t) => {
+  const { s, connection } = connected();
+  for (let n = 0; n < 5; n++) {
+    const result = s.publish('job', String(n));
+    answer(s, connection, takeFrames(s)[0]!, () => refused('forbidden'));
+    t.deepEqual(result.outcome, refused('forbidden'));
+  }
+});

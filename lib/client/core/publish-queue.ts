@@ -89,6 +89,8 @@ export class PublishQueue {
   tries = 0;
   /** A number may never reach the nodes, or they have forgotten the session. Nothing more is sent until a new one begins. */
   isBroken = false;
+  /** The error without `retry` that has broken the session, if that was the cause. */
+  refusal: ErrorBody | undefined;
   #lastSeq = 0;
   /** The queued publishes begin at index `#queuedFrom`. Removing each one from the array would be slow. */
   #queued: PendingPublish[] = [];
@@ -170,8 +172,17 @@ export class PublishQueue {
     this.#lastSeq = 0;
     this.publisher = publisher;
     this.isBroken = false;
+    this.refusal = undefined;
     this.retryAt = 0;
     return uncertain;
+  }
+
+  /** Removes and returns the queued publishes, except those with an explicit id. */
+  takeNumbered(): PendingPublish[] {
+    const queued = this.#queued.slice(this.#queuedFrom);
+    this.#queued = queued.filter((publish) => publish.hasExplicitId);
+    this.#queuedFrom = 0;
+    return queued.filter((publish) => !publish.hasExplicitId);
   }
 
   /** Removes and returns all publishes, in order. */

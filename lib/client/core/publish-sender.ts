@@ -246,6 +246,7 @@ export class PublishSender {
       this.#delay(queue, now, error.code);
     } else {
       queue.isBroken ||= !publish.hasExplicitId;
+      if (!publish.hasExplicitId) queue.refusal ??= error;
       // if an earlier attempt may have stored it, its outcome is uncertain
       this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
     }
@@ -282,13 +283,19 @@ export class PublishSender {
   #repairQueue(queue: PublishQueue, now: number): void {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const windowLength = queue.window.length;
+    const { refusal } = queue;
     const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#windowCount -= windowLength;
     this.#queuedCount += windowLength - uncertain.length;
     for (const publish of uncertain)
       this.#end(publish, uncertainOutcome(publish, 'an earlier publish to the channel failed'));
-    // one broken session may be an accident, such as after a long pause; after the second in a row, wait before the next
-    if (++queue.tries > 1) this.#delay(queue, now);
+    // only a message with an explicit id can still succeed after the end, because it may be stored already
+    for (const publish of refusal?.code === 'ended' ? queue.takeNumbered() : []) {
+      this.#queuedCount--;
+      this.#end(publish, { error: refusal! });
+    }
+    // a refusal ends a publish, but other causes may break one session after another, so wait after the second in a row
+    if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
