@@ -1,5 +1,5 @@
 /**
- * crossws (Nitro, Nuxt, h3) on three servers without Redis: what a client sends to one server reaches the clients of the others.
+ * crossws on three servers without Redis: what a client sends to one server reaches the clients of the others.
  * Run it with `npm run build && node dist/examples/adapters/crossws.js`.
  */
 import { once } from 'node:events';

@@ -5,6 +5,8 @@
 import { once } from 'node:events';
 import { Packr, pack, unpack, unpackMultiple } from 'msgpackr';
 import type { Node, WireMessage } from '../index.js';
+import { privateName } from './private-name.js';
+import { warn } from './warn.js';
 
 /** Maximum bytes of values in one message. With the other fields of a `Part` they must fit into a message's 64 KiB of data. */
 const PART_BYTES = 60 * 1024;
@@ -50,17 +52,12 @@ export interface Received<T> {
 export interface ListenOptions {
   /** `now`, `start`, or a position of a message. */
   readonly after?: string;
-  /** Called where values are missing because they are no longer kept. */
+  /** Called where values are missing because they are no longer kept. By default the node emits a warning. */
   readonly onGap?: () => void;
 }
 
 const STORED: PublishOptions = {};
 const NOT_STORED: PublishOptions = { keep: false };
-
-/** Marks a channel as private: clients can neither read nor write channels that begin with `#`. */
-export function privateName(channel: string): string {
-  return `#${channel}`;
-}
 
 export class ValueChannel<T> {
   readonly #node: Node;
@@ -82,7 +79,10 @@ export class ValueChannel<T> {
   /** Resolves once the subscription is active. */
   async listen(
     onValue: (value: T, position: string, time: number, id: string) => void,
-    { after = 'now', onGap = () => undefined }: ListenOptions = {},
+    {
+      after = 'now',
+      onGap = () => this.warn('this server has missed messages that are no longer kept'),
+    }: ListenOptions = {},
   ): Promise<void> {
     const subscription = this.#node.subscribe(this.#channel, { after });
     this.#subscription = subscription;
@@ -92,6 +92,7 @@ export class ValueChannel<T> {
       assembler.startAt(position);
       onGap();
     });
+    subscription.on('error', ({ message }) => this.warn(`this server gets no more messages: ${message}`));
     subscription.on('message', (message) => {
       this.#newestReceivedId = message.id;
       this.#receivedIds.add(message.id);
@@ -100,8 +101,7 @@ export class ValueChannel<T> {
         try {
           onValue(value, position, message.time, id);
         } catch (error) {
-          // `false`: not an alarm
-          this.#node.emit('warning', `${this.#channel}: ${String(error)}`, false);
+          this.warn(String(error));
         }
       }
     });
@@ -110,6 +110,10 @@ export class ValueChannel<T> {
 
   close(): void {
     this.#subscription?.close();
+  }
+
+  warn(text: string): void {
+    warn(this.#node, `${this.#channel}: ${text}`);
   }
 
   /** Resolves when the value is stored, or immediately if `keep` is false. */
@@ -252,6 +256,12 @@ class Assembler<T> {
     this.#incomplete.delete(id);
     return [unpack(Buffer.concat(value.parts)) as T];
   }
+}
+
+/** Whether the text has half of a surrogate pair, which UTF-8, and so `encode`, turns into U+FFFD. */
+export function hasHalfPair(text: string): boolean {
+  // Node has this method since version 20, but the types of ES2023 lack it
+  return !(text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }
 
 const packrWithoutToJson = new Packr({ useToJSON: false });

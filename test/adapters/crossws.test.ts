@@ -8,7 +8,7 @@ import createWebSockets from 'crossws/adapters/node';
 import { WebSocket } from 'ws';
 import { createSync } from '../../lib/adapters/crossws/index.js';
 import type { Node } from '../../lib/index.js';
-import { startCluster, until } from '../node/running.js';
+import { startCluster, startNode, until } from '../node/running.js';
 
 interface Client {
   readonly socket: WebSocket;
@@ -58,4 +58,17 @@ test('text and large binary data from one peer reach the peers at all other serv
   t.deepEqual(first.got, [large]);
   t.deepEqual(second.got, [greeting]);
   t.deepEqual(third.got, [greeting, large]);
+});
+
+test('a topic arrives at other servers unchanged, or is refused', async (t) => {
+  const createDriver = createSync(await startNode(t));
+  const [sender, receiver] = ['a', 'b'].map((id) => createDriver({ id }));
+  const got: string[] = [];
+  await receiver!.subscribe(({ topic }) => got.push(topic));
+  const publish = async (topic: string): Promise<void> => sender!.publish({ namespace: '', topic, data: 'hi' });
+  await t.throwsAsync(publish('cut \ud83d'), { code: 'bad-request' });
+  const topics = ['', '__proto__', 'a\u0000\nb', '😀'.repeat(20_000)];
+  for (const topic of topics) await publish(topic);
+  await until(() => got.length === topics.length, 'all messages');
+  t.deepEqual(got, topics);
 });

@@ -1,8 +1,9 @@
 /** GraphQL subscriptions on three servers, each with a node in its process. */
+import { once } from 'node:events';
 import test from 'ava';
 import { buildSchema, type ExecutionResult, parse, subscribe } from 'graphql';
 import { type ChannelPubSub, channelOf, createPubSub, type TriggerOptions } from '../../lib/adapters/graphql/index.js';
-import { startCluster, within } from '../node/running.js';
+import { startCluster, startNode, until, within } from '../node/running.js';
 
 const schema = buildSchema('type Query { rooms: Int } type Subscription { said(room: String!): String }');
 
@@ -55,4 +56,32 @@ test('a listener that has unsubscribed gets no more payloads, but other listener
   const next = new Promise((resolve) => void first!.subscribe('news', resolve).then(() => second!.publish('news', 2)));
   t.is(await within(next, 'the next payload'), 2);
   t.false(seen.includes(2));
+});
+
+test('a subscriber that has missed payloads gets an error instead of the later ones', async (t) => {
+  const node = await startNode(t, { history: 2 });
+  const pubsub = createPubSub(node);
+  const { position } = await node.publish(channelOf('said:lobby'), { said: 'first' });
+  for (let i = 0; i < 10; i++) await pubsub.publish('said:lobby', { said: `number ${i}` });
+  await t.throwsAsync(take(await listen(pubsub, { after: position }), 1), { message: /said:lobby were missed/ });
+  const warning = once(node, 'warning');
+  await pubsub.subscribe('said:lobby', () => undefined, { after: position });
+  t.regex((await warning)[0], /said:lobby were missed/);
+  // a subscriber that asks for whatever is kept has missed nothing
+  for (const start of [{ last: 20 }, { after: 'start' }])
+    t.deepEqual(await take(await listen(pubsub, start), 2), ['number 8', 'number 9']);
+});
+
+test('any text is a trigger of its own', async (t) => {
+  const pubsub = createPubSub(await startNode(t));
+  const long = '長'.repeat(200);
+  const triggers = ['', '..', '__proto__', 'a\nb', 'a\tb', '\ud83d', '\ud83e', `${long}1`, `${long}2`];
+  const got: [string, unknown][] = [];
+  for (const trigger of triggers) await pubsub.subscribe(trigger, (payload) => got.push([trigger, payload]));
+  for (const [index, trigger] of triggers.entries()) await pubsub.publish(trigger, index);
+  await until(() => got.length >= triggers.length, 'all payloads');
+  t.deepEqual(
+    got,
+    triggers.map((trigger, index) => [trigger, index]),
+  );
 });

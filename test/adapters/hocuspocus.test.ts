@@ -5,7 +5,8 @@ import test from 'ava';
 import { WebSocket } from 'ws';
 import { applyUpdate, Doc, encodeStateAsUpdate } from 'yjs';
 import { createExtension } from '../../lib/adapters/hocuspocus/index.js';
-import { privateName, ValueChannel } from '../../lib/adapters/value-channel.js';
+import { privateName } from '../../lib/adapters/private-name.js';
+import { ValueChannel } from '../../lib/adapters/value-channel.js';
 import type { Node } from '../../lib/index.js';
 import { startCluster, until } from '../node/running.js';
 

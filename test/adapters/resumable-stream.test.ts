@@ -1,8 +1,10 @@
 /** The Redis calls that the package `resumable-stream` makes, answered by halod nodes. */
+import { once } from 'node:events';
 import test from 'ava';
+import { privateName } from '../../lib/adapters/private-name.js';
 import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
-import { privateName } from '../../lib/adapters/value-channel.js';
-import { startCluster, until } from '../node/running.js';
+import { HalodError } from '../../lib/index.js';
+import { startCluster, startNode, until } from '../node/running.js';
 
 test('a text of any length reaches subscribers at another node in one piece, until they unsubscribe', async (t) => {
   const nodes = await startCluster(t, 2);
@@ -38,4 +40,44 @@ test('simultaneous increments from several nodes all count, and a value expires'
   await publishers[0]!.set('visits', '1', { EX: 0 });
   t.is(await publishers[1]!.get('visits'), null);
   t.is(await publishers[2]!.incr('visits'), 1);
+});
+
+test('chunks that end within an emoji arrive unchanged, under any name', async (t) => {
+  const { publisher, subscriber } = streamStore(await startNode(t));
+  const name = `chunks\n${'x'.repeat(300)}`;
+  const seen: string[] = [];
+  await subscriber.subscribe(name, (message) => seen.push(message));
+  const chunks = ['hello \ud83d', '\ude00 world', '!'];
+  for (const chunk of chunks) await publisher.publish(name, chunk);
+  await until(() => seen.length === 3, 'all chunks');
+  t.deepEqual(seen, chunks);
+});
+
+test('where chunks were missed, the text of a stream cannot be read on', async (t) => {
+  const node = await startNode(t, { history: 2 });
+  const { publisher, subscriber } = streamStore(node);
+  const subscription = node.subscribe(privateName('chunks'));
+  node.subscribe = (() => subscription) as typeof node.subscribe;
+  const seen: string[] = [];
+  await subscriber.subscribe('chunks', (message) => seen.push(message));
+  await publisher.publish('chunks', 'first');
+  await until(() => seen.length === 1, 'the first chunk');
+  const warning = once(node, 'warning');
+  subscription.pause();
+  for (let i = 0; i < 10; i++) await publisher.publish('chunks', `${i}`);
+  subscription.resume();
+  t.regex((await warning)[0], /chunks of the stream were missed/);
+  t.throws(() => seen.join(''), { message: /chunks of the stream were missed/ });
+});
+
+test('a value is read again while the cluster cannot answer', async (t) => {
+  const node = await startNode(t);
+  const { publisher } = streamStore(node);
+  await publisher.set('stream', 'DONE');
+  const { history } = node;
+  node.history = () => {
+    node.history = history;
+    return Promise.reject(new HalodError('unavailable', 'the owner has changed'));
+  };
+  t.is(await publisher.get('stream'), 'DONE');
 });

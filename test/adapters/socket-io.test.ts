@@ -1,68 +1,10 @@
 /** Socket.IO servers that reach each other through halod, and clients that resume at any of them. */
 import { once } from 'node:events';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import test, { type ExecutionContext } from 'ava';
-import { Server, type ServerOptions } from 'socket.io';
-import { io as connect, type Socket } from 'socket.io-client';
-import { createAdapter } from '../../lib/adapters/socket.io/index.js';
-import type { AppSubscription, GivenOptions, Node } from '../../lib/index.js';
-import { startCluster, until } from '../node/running.js';
-
-interface Running {
-  readonly nodes: readonly Node[];
-  readonly servers: readonly Server[];
-  readonly urls: readonly string[];
-}
-
-async function start(
-  t: ExecutionContext,
-  options: Partial<ServerOptions> = {},
-  nodeOptions?: GivenOptions,
-  prepare: (node: Node) => void = () => undefined,
-): Promise<Running> {
-  const nodes = await startCluster(t, 3, nodeOptions);
-  const servers: Server[] = [];
-  const urls: string[] = [];
-  for (const node of nodes) {
-    prepare(node);
-    const http = createServer().listen(0, '127.0.0.1');
-    await once(http, 'listening');
-    const io = new Server(http, { adapter: createAdapter(node), ...options });
-    io.on('connection', (socket) => void socket.join('room'));
-    servers.push(io);
-    urls.push(`http://127.0.0.1:${(http.address() as AddressInfo).port}`);
-    t.teardown(() => io.close());
-  }
-  let knownServers = 0;
-  await until(() => {
-    void Promise.all(servers.map((io) => io.of('/').adapter.serverCount())).then((counts) => {
-      knownServers = Math.min(...counts);
-    });
-    return knownServers === nodes.length;
-  }, 'servers that know each other');
-  return { nodes, servers, urls };
-}
-
-async function client(t: ExecutionContext, url: string, got: unknown[]): Promise<Socket> {
-  const socket = connect(url, { transports: ['websocket'], forceNew: true, reconnection: false });
-  t.teardown(() => socket.disconnect());
-  socket.on('said', (value) => got.push(value));
-  await once(socket as unknown as NodeJS.EventEmitter, 'connect');
-  return socket;
-}
-
-/** Connects a new client that continues the session of another one, as a client does by itself when it reconnects. */
-function resume(t: ExecutionContext, old: Socket, url: string, got: unknown[]): Socket {
-  const resumed = connect(url, { transports: ['websocket'], forceNew: true, reconnection: false, autoConnect: false });
-  t.teardown(() => resumed.disconnect());
-  const { _pid, _lastOffset } = old as unknown as Record<'_pid' | '_lastOffset', string>;
-  Object.assign(resumed, { _pid, _lastOffset });
-  resumed.on('said', (value) => got.push(value));
-  return resumed.connect();
-}
-
-const RECOVERY = { connectionStateRecovery: {} };
+import test from 'ava';
+import { io as connect } from 'socket.io-client';
+import type { AppSubscription } from '../../lib/index.js';
+import { until } from '../node/running.js';
+import { client, RECOVERY, resume, start } from './socket-io-servers.js';
 
 test('with state recovery, the clients of all servers get broadcasts in the same order', async (t) => {
   const { servers, urls } = await start(t, RECOVERY);
@@ -185,4 +127,18 @@ test('if a server missed events that are no longer kept, its clients reconnect a
   await reconnected;
   t.false(socket.recovered);
   t.deepEqual(got, ['first']);
+});
+
+test('once `leave` has resolved, a client whose server is killed is not back in the room', async (t) => {
+  const { nodes, servers, urls } = await start(t, RECOVERY);
+  const got: unknown[] = [];
+  const old = await client(t, urls[0]!, got);
+  servers[1]!.to('room').emit('said', 1);
+  await until(() => got.length === 1, 'the first message');
+  await servers[0]!.of('/').sockets.get(old.id!)!.leave('room');
+  await nodes[0]!.close({ drain: false });
+  const resumed = resume(t, old, urls[1]!, got);
+  await until(() => resumed.connected, 'the connection');
+  t.true(resumed.recovered);
+  t.deepEqual([...servers[1]!.of('/').sockets.get(resumed.id!)!.rooms], [resumed.id]);
 });

@@ -1,6 +1,7 @@
 /** Values that adapters send to each other. */
 import test from 'ava';
-import { privateName, ValueChannel } from '../../lib/adapters/value-channel.js';
+import { privateName } from '../../lib/adapters/private-name.js';
+import { ValueChannel } from '../../lib/adapters/value-channel.js';
 import type { History } from '../../lib/wire/queries.js';
 import { startCluster, until } from '../node/running.js';
 

@@ -1,10 +1,10 @@
 /**
- * `import { createSync } from 'halod/crossws'`: messages that a peer publishes at one crossws server (Nitro, Nuxt, h3) reach the
- * subscribers at all servers.
+ * `import { createSync } from 'halod/crossws'`: messages that a peer publishes at one crossws server reach the subscribers at all
+ * servers.
  */
 import type { SyncAdapter, SyncMessage } from 'crossws/sync';
-import type { Node } from '../../index.js';
-import { ValueChannel } from '../value-channel.js';
+import { HalodError, type Node } from '../../index.js';
+import { hasHalfPair, ValueChannel } from '../value-channel.js';
 
 export interface SyncOptions {
   /** Servers with the same channel reach each other. Default: crossws */
@@ -21,6 +21,9 @@ export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}
           if (from !== id) deliver(message);
         }),
       async publish(message) {
+        // other servers would get another name, and so deliver the message to the wrong peers
+        if (hasHalfPair(`${message.namespace} ${message.topic}`))
+          throw new HalodError('bad-request', 'a topic or namespace must not contain half of a surrogate pair');
         await messages.send([id, message]);
       },
       close: () => messages.close(),

@@ -5,9 +5,16 @@
 import { once } from 'node:events';
 import { PubSubEngine } from 'graphql-subscriptions';
 import type { Node } from '../../index.js';
+import { privateName } from '../private-name.js';
+import { warn } from '../warn.js';
 
 /** Where a subscription begins: `{ last: 20 }`, or `{ after: position }`. */
 export type TriggerOptions = NonNullable<Parameters<Node['subscribe']>[1]>;
+
+export interface SubscribeOptions extends TriggerOptions {
+  /** Called where payloads are missing because they are no longer kept, and if the subscription fails. Default: a warning. */
+  readonly onError?: (error: Error) => void;
+}
 
 export function createPubSub(node: Node): ChannelPubSub {
   return new ChannelPubSub(node);
@@ -29,9 +36,22 @@ export class ChannelPubSub extends PubSubEngine {
   }
 
   /** Resolves once the subscription is active. */
-  async subscribe<T>(trigger: string, onPayload: (payload: T) => void, options: TriggerOptions = {}): Promise<number> {
-    const subscription = this.#node.subscribe(channelOf(trigger), options);
-    subscription.on('message', ({ data }) => onPayload(data as T));
+  async subscribe<T>(
+    trigger: string,
+    onPayload: (payload: T) => void,
+    { onError = ({ message }) => warn(this.#node, message), ...start }: SubscribeOptions = {},
+  ): Promise<number> {
+    const subscription = this.#node.subscribe(channelOf(trigger), start);
+    // a subscriber that asks for the newest payloads, or for all that are kept, does not miss the ones before them
+    let hasBegun = !start.last && start.after !== 'start';
+    subscription.on('message', ({ data }) => {
+      hasBegun = true;
+      onPayload(data as T);
+    });
+    subscription.on('gap', () => {
+      if (hasBegun) onError(new Error(`payloads of ${trigger} were missed, and are no longer kept`));
+    });
+    subscription.once('subscribed', () => subscription.on('error', onError));
     await once(subscription, 'subscribed');
     const id = ++this.#lastId;
     this.#subscriptions.set(id, subscription);
@@ -43,20 +63,29 @@ export class ChannelPubSub extends PubSubEngine {
     this.#subscriptions.delete(id);
   }
 
+  /** Where payloads are missing, the iterator throws, so the client gets an error and can query the current state. */
   override asyncIterableIterator<T>(
     triggers: string | readonly string[],
     options: TriggerOptions = {},
   ): ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>> {
     // the package's iterator calls `subscribe` without the options, so add them here
     const engine = {
-      subscribe: (trigger: string, onPayload: (payload: T) => void) => this.subscribe(trigger, onPayload, options),
+      // an error waits in the same queue as the payloads, which are JSON or bytes and so never errors themselves
+      subscribe: (trigger: string, enqueue: (value: unknown) => void) =>
+        this.subscribe(trigger, enqueue, { ...options, onError: enqueue }),
       unsubscribe: (id: number) => this.unsubscribe(id),
     };
-    return PubSubEngine.prototype.asyncIterableIterator.call(engine as unknown as PubSubEngine, triggers) as never;
+    const iterator = PubSubEngine.prototype.asyncIterableIterator.call(engine as unknown as PubSubEngine, triggers);
+    const next = iterator.next.bind(iterator);
+    iterator.next = async () => {
+      const result = await next();
+      return result.value instanceof Error ? iterator.throw(result.value) : result;
+    };
+    return iterator as never;
   }
 }
 
 /** The channel that a trigger is published to. */
 export function channelOf(trigger: string): string {
-  return `#graphql#${trigger}`;
+  return privateName(`graphql#${trigger}`);
 }

@@ -3,8 +3,10 @@
  * each change, and reading the value applies all changes in order. This order is the same everywhere, so instances can
  * increment a value concurrently.
  */
-import type { Node } from '../../index.js';
-import { privateName, ValueChannel } from '../value-channel.js';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { HalodError, History, Node } from '../../index.js';
+import { privateName } from '../private-name.js';
+import { hasHalfPair, ValueChannel } from '../value-channel.js';
 
 /** The part of a Redis client that the package `resumable-stream` uses. */
 export interface StreamPublisher {
@@ -25,6 +27,8 @@ interface Change {
 
 /** A value is computed from at most this many changes. A stream makes fewer. */
 const CHANGES_MAX = 1_000;
+const RETRY_FOR_MS = 30_000;
+const RETRY_DELAY_MS = 100;
 /** The error message of Redis, which the package checks for. */
 const NOT_A_NUMBER = 'ERR value is not an integer or out of range';
 
@@ -38,7 +42,10 @@ export class NodePublisher implements StreamPublisher {
   async connect(): Promise<void> {}
 
   async publish(channel: string, message: string): Promise<void> {
-    await new ValueChannel<string>(this.#node, channel).send(message);
+    const values = new ValueChannel<unknown>(this.#node, channel);
+    // a chunk may end within an emoji; its JSON keeps that half, and subscribers of earlier releases ignore it
+    const exact = hasHalfPair(message) ? [{ json: JSON.stringify(message) }] : [];
+    await Promise.all([...exact, message].map((value) => values.send(value)));
   }
 
   async set(key: string, value: string, { EX: seconds }: { EX?: number } = {}): Promise<'OK'> {
@@ -60,9 +67,20 @@ export class NodePublisher implements StreamPublisher {
     return (await this.#node.publish(privateName(key), change)).id;
   }
 
+  /** Tries again like `node.publish`, because the package reads values in timers, where a rejection would end the process. */
+  async #changesOf(key: string): Promise<History> {
+    for (const giveUpAt = performance.now() + RETRY_FOR_MS; ; await delay(RETRY_DELAY_MS)) {
+      try {
+        return await this.#node.history(privateName(key), { limit: CHANGES_MAX });
+      } catch (error) {
+        if (!(error as HalodError).retry || this.#node.state === 'left' || performance.now() > giveUpAt) throw error;
+      }
+    }
+  }
+
   /** The current value, or the value after the change with this id. */
   async #valueAt(key: string, changeId?: string): Promise<string | null> {
-    const { messages } = await this.#node.history(privateName(key), { limit: CHANGES_MAX });
+    const { messages } = await this.#changesOf(key);
     let value: string | null = null;
     let expiresAt = Number.POSITIVE_INFINITY;
     const dropIfExpired = (now: number): void => {

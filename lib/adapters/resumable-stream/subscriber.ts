@@ -9,6 +9,8 @@ export interface StreamSubscriber {
   unsubscribe(channel: string): Promise<void>;
 }
 
+const GAP = 'chunks of the stream were missed, and are no longer kept';
+
 export class NodeSubscriber implements StreamSubscriber {
   readonly #node: Node;
   readonly #open = new Map<string, ValueChannel<unknown>[]>();
@@ -25,15 +27,34 @@ export class NodeSubscriber implements StreamSubscriber {
     this.#open.set(name, [...(this.#open.get(name) ?? []), channel]);
     // the package passes asynchronous functions, which reject if they cannot parse a message
     const callAsync = async (message: string): Promise<void> => callback(message);
-    return channel.listen((message) => {
-      if (typeof message !== 'string') return;
-      // `false`: not an alarm
-      callAsync(message).catch((error: unknown) => this.#node.emit('warning', `${name}: ${String(error)}`, false));
-    });
+    const deliver = (message: string): void => void callAsync(message).catch((error) => channel.warn(String(error)));
+    let exact: string | undefined;
+    const onValue = (value: unknown): void => {
+      // the publisher sends the JSON of a text first if the text itself does not arrive unchanged
+      const { json } = Object(value) as { json?: unknown };
+      if (typeof value === 'string') deliver(exact ?? value);
+      exact = typeof json === 'string' ? String(JSON.parse(json)) : undefined;
+    };
+    const onGap = (): void => {
+      channel.warn(GAP);
+      deliver(failingChunk());
+    };
+    return channel.listen(onValue, { onGap });
   }
 
   async unsubscribe(name: string): Promise<void> {
     for (const channel of this.#open.get(name) ?? []) channel.close();
     this.#open.delete(name);
   }
+}
+
+/**
+ * The package has no way to fail a resumed stream, but passes on any chunk. This one throws when it is used as text, so the
+ * response fails instead of continuing after a hole.
+ */
+function failingChunk(): string {
+  const fail = (): never => {
+    throw new Error(GAP);
+  };
+  return { toString: fail, toJSON: fail } as unknown as string;
 }

@@ -3,7 +3,10 @@
  * the channel of the namespace, which stores them. Without it, events are not stored, and are sent straight to the servers
  * that have clients for them.
  */
+import { setTimeout as delay } from 'node:timers/promises';
+import { unpack } from 'msgpackr';
 import {
+  Adapter,
   type BroadcastOptions,
   type ClusterAdapterOptions,
   ClusterAdapterWithHeartbeat,
@@ -12,10 +15,13 @@ import {
   MessageType,
 } from 'socket.io-adapter';
 import type { Node } from '../../index.js';
-import { type Received, ValueChannel } from '../value-channel.js';
+import { encode, type Received, ValueChannel } from '../value-channel.js';
+import { ClientCounts } from './client-counts.js';
 import { EmptyRooms, type RoomNote } from './empty-rooms.js';
 import { broadcastLocally } from './local-broadcast.js';
 import { isAddressedTo, ReconnectBuffer, type SavedSession, SavedSessions } from './saved-sessions.js';
+import { nodeOf, Servers } from './servers.js';
+import { original, portable, sendablePart } from './values.js';
 
 export interface AdapterOptions extends ClusterAdapterOptions {
   /** Servers with the same name reach each other. Default: socket.io */
@@ -26,7 +32,11 @@ export interface AdapterOptions extends ClusterAdapterOptions {
 interface Namespace {
   readonly name: string;
   readonly server: {
-    readonly opts: { readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number } };
+    /** Before Socket.IO 4.6 it is still missing while the main namespace is created. */
+    readonly opts?: {
+      readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number };
+      readonly parser?: unknown;
+    };
   };
   readonly sockets: ReadonlyMap<string, ServerSocket>;
 }
@@ -46,57 +56,82 @@ interface RoomsMessage {
 }
 
 type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>;
+type Message = ClusterMessage | ClusterResponse | RoomsMessage;
 type RestoredSession = Awaited<ReturnType<ClusterAdapterWithHeartbeat['restoreSession']>>;
 
 /** The type of packets that carry an event, in the protocol of Socket.IO. */
 const EVENT = 2;
-/** Length of a node's id. The id of a server (`uid`) begins with that of its node. */
-const NODE_ID_LENGTH = 20;
+/** `socket.io-adapter` does not list a sender with this id as a server. */
+const NOT_A_SERVER = 'emitter';
+/** `close` waits no longer than this for a cluster that does not answer. */
+const CLOSE_MS_MAX = 2_000;
 
 export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   declare readonly nsp: Namespace & ClusterAdapterWithHeartbeat['nsp'];
   declare protected uid: string;
-  readonly #node: Node;
-  readonly #channel: ValueChannel<ClusterMessage | ClusterResponse | RoomsMessage>;
+  readonly #channel: ValueChannel<Message>;
+  readonly #servers: Servers;
+  /** Resolves once this server has its id and receives messages; null from then on. What it sends until then waits. */
+  #starting: Promise<void> | null;
+  #closing: Promise<void> | null = null;
+  /** Settles when the message that this server closes is stored. */
+  #farewell: Promise<unknown> = Promise.resolve();
+  readonly #clientCounts = new ClientCounts();
   /** Knows which servers need not get an event. Only used without connection state recovery. */
   readonly #emptyRooms = new EmptyRooms((server, note) => {
-    this.#channel.sendToNodes({ uid: this.uid, type: 'rooms', note }, [nodeOf(server)]);
+    this.#channel.sendToNodes({ uid: this.uid, type: 'rooms', note: portable(note) }, [nodeOf(server)]);
   });
   /** Stores the sessions of clients for connection state recovery; null without it. */
   readonly #sessions: SavedSessions | null;
   /** Sockets whose rooms changed in this turn. Each session is saved only once, at the end of the turn. */
-  readonly #unsaved = new Set<string>();
+  readonly #unsaved = new Map<string, Promise<void>>();
   /** The events that arrive while a client reconnects, by socket id. */
   readonly #buffers = new Map<string, ReconnectBuffer<Received<Broadcast>>>();
 
   constructor(namespace: object, node: Node, { name = 'socket.io', ...options }: AdapterOptions) {
     super(namespace, options);
-    this.#node = node;
     this.#channel = new ValueChannel(node, `${name}#${this.nsp.name}`);
-    const recovery = this.nsp.server.opts.connectionStateRecovery;
+    const recovery = this.nsp.server.opts?.connectionStateRecovery;
     this.#sessions = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
-  }
-
-  /** Announces this server to the others once it receives their messages. */
-  override init(): void {
-    const onGap = (): void => this.#onGap();
-    const listening = this.#channel.listen((...message) => this.#onMessage(...message), { onGap });
-    void listening.then(() => {
-      // until now the node may have had no id, because it only gets one when its server listens
-      this.uid = `${this.#node.id}${this.uid}`;
-      super.init();
+    this.#servers = new Servers(node, `${name}#${this.nsp.name}`, {
+      listed: () => this.#listed.keys(),
+      remove: (server) => this.#remove(server),
+      greet: () => super.init(),
+      onStopped: () => void this.close(),
     });
+    const onGap = (): void => this.#onGap();
+    this.#starting = this.#channel
+      .listen((...message) => this.#onMessage(...message), { onGap })
+      // the channel has emitted a warning, and this server can still send
+      .catch(() => undefined)
+      .then(() => {
+        this.uid = this.#servers.idWith(this.uid);
+        this.#starting = null;
+        if (this.#closing === null) this.#servers.start();
+      });
   }
 
-  override close(): void {
+  /** The constructor starts the adapter, because Socket.IO only calls this method since version 4.8.2. */
+  override init(): void {}
+
+  /** Resolves once all events so far are sent. */
+  override close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
     super.close();
+    this.#servers.close();
+    await Promise.race([this.#farewell.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
+    if (this.#starting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
   }
 
   override async broadcast(packet: unknown, options: BroadcastOptions): Promise<void> {
-    if (options.flags?.local) return super.broadcast(packet, options);
     const opts = { rooms: [...options.rooms], except: [...(options.except ?? [])], flags: options.flags ?? {} };
+    if (opts.flags.local) return this.#deliverHere(packet, opts);
     const message = { type: MessageType.BROADCAST, data: { packet, opts } } as const;
     if (this.#sessions === null) {
       // `publish` would postpone the heartbeat, and servers that do not get this event would take this one for dead
@@ -113,6 +148,12 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     }
   }
 
+  /** `fetchSockets` and broadcasts with acknowledgements wait for this too. */
+  override async serverCount(): Promise<number> {
+    await this.#servers.known;
+    return super.serverCount();
+  }
+
   /** Uses the same error message as other adapters if some servers do not answer. */
   override async serverSideEmit(packet: unknown[]): Promise<void> {
     const callback = packet.at(-1);
@@ -126,23 +167,70 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   /** Returns an empty offset, because the real one is only known when the message arrives. */
-  override async doPublish(message: ClusterMessage): Promise<string> {
-    if (this.#sessions !== null) await this.#channel.send(message, { keep: mustBeKept(message) });
-    // stored, so that none is lost: events are only sent to servers whose heartbeats arrive
-    else if (isHeartbeatOrClose(message)) await this.#channel.send(message);
-    else this.#channel.sendToNodes(message, this.#nodesFor(message));
-    return '';
+  override doPublish(message: ClusterMessage): Promise<string> {
+    if (message.type === MessageType.BROADCAST && message.data.requestId !== undefined) {
+      const servers = this.#servers.known.then(() => this.#listed.keys());
+      this.#clientCounts.expect(message.data.requestId, servers, message.data.opts.flags?.timeout);
+    }
+    const sent = this.#send(message);
+    if (message.type === MessageType.ADAPTER_CLOSE) this.#farewell = sent;
+    return sent;
   }
 
   override async doPublishResponse(requester: string, response: ClusterResponse): Promise<void> {
-    this.#channel.sendToNodes(response, [nodeOf(requester)]);
+    try {
+      if (response.type === MessageType.FETCH_SOCKETS_RESPONSE) {
+        for (const socket of response.data.sockets as { data: unknown; handshake: unknown }[]) {
+          socket.data = this.#sendable('data', socket.data);
+          socket.handshake = this.#sendable('handshake', socket.handshake);
+        }
+      }
+      this.#channel.sendToNodes({ ...response, data: portable(response.data) } as Message, [nodeOf(requester)]);
+    } catch (error) {
+      this.#channel.warn(`an answer cannot be sent to another server: ${String(error)}`);
+    }
   }
 
+  async #send(given: ClusterMessage): Promise<string> {
+    // Socket.IO closes an empty namespace before its last `disconnect` event, whose listeners may still emit
+    const isServer = this.#closing === null;
+    try {
+      let message = this.#prepared(given);
+      if (this.#starting !== null) {
+        // a copy, because the app may change its values meanwhile
+        message = unpack(encode(message)) as ClusterMessage;
+        await this.#starting;
+      }
+      message.uid = isServer ? this.uid : NOT_A_SERVER;
+      if (this.#sessions !== null) await this.#channel.send(message, { keep: mustBeKept(message) });
+      // stored, so that none is lost: events are only sent to servers whose heartbeats arrive
+      else if (isHeartbeatOrClose(message)) await this.#channel.send(message);
+      else this.#channel.sendToNodes(message, this.#nodesFor(given));
+      return '';
+    } catch (error) {
+      if (!isHeartbeatOrClose(given)) this.#channel.warn(`an event cannot be sent to other servers: ${String(error)}`);
+      throw error;
+    }
+  }
+
+  #prepared(message: ClusterMessage): ClusterMessage {
+    if (!('data' in message)) return message;
+    const isJson = message.type === MessageType.BROADCAST && this.nsp.server.opts?.parser === undefined;
+    const data = portable(message.data, isJson);
+    return data === message.data ? message : ({ ...message, data } as ClusterMessage);
+  }
+
+  #sendable(field: 'data' | 'handshake', value: unknown): unknown {
+    return sendablePart(value, (key) => {
+      const name = key === '' ? `socket.${field}` : `socket.${field}[${JSON.stringify(key)}]`;
+      this.#channel.warn(`${name} is left out of fetchSockets and recovered sessions, because it cannot be serialized`);
+    });
+  }
   // a session is saved whenever its rooms change, because a server that is killed cannot save it at the end
 
   override addAll(id: string, rooms: Set<string>): void {
     super.addAll(id, rooms);
-    this.#saveSession(id);
+    void this.#saveSession(id);
     const socket = this.nsp.sockets.get(id);
     const buffer = this.#buffers.get(id);
     if (socket === undefined || buffer === undefined) return;
@@ -157,17 +245,18 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#buffers.delete(id);
   }
 
-  override del(id: string, room: string): void {
+  /** With state recovery, `await socket.leave(room)` ends once a recovered session can no longer contain the room. */
+  override del(id: string, room: string): Promise<void> | void {
     super.del(id, room);
-    this.#saveSession(id);
+    return this.#saveSession(id);
   }
 
   override persistSession(session: SavedSession): void {
-    this.#sessions?.save(session);
+    void this.#sessions?.save({ ...session, data: this.#sendable('data', session.data) });
   }
 
   override async restoreSession(pid: string, offset: string): Promise<RestoredSession> {
-    const session = await this.#sessions?.take(pid);
+    const session = await this.#sessions?.take(pid).catch(() => undefined);
     if (session === undefined) return null as unknown as RestoredSession;
     // wait for events that the client may already have but this server has yet to receive, so that it does not send them again
     const isCaughtUp = await this.#channel.untilCaughtUp().then(
@@ -189,41 +278,73 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   /** The events for these rooms: the arguments of each, followed by its offset, as Socket.IO sends them. */
   #eventsFor(rooms: readonly string[], messages: readonly Received<Broadcast>[]): unknown[][] {
     return messages
-      .filter(({ value }) => isRecoverable(value) && isAddressedTo(rooms, value.data.opts))
-      .map(({ value, position }) => [...(value.data.packet as { data: unknown[] }).data, position]);
+      .filter(({ value }) => isRecoverable(value))
+      .map(({ value, position }) => ({ ...original(value.data), position }))
+      .filter(({ opts }) => isAddressedTo(rooms, opts))
+      .map(({ packet, position }) => [...(packet as { data: unknown[] }).data, position]);
   }
 
-  #saveSession(id: string): void {
-    if (this.#sessions === null || this.#unsaved.has(id)) return;
-    this.#unsaved.add(id);
-    // only at the end of this turn does the namespace have the socket and its data
-    setImmediate(() => {
-      this.#unsaved.delete(id);
-      const socket = this.nsp.sockets.get(id);
-      const rooms = this.socketRooms(id);
-      if (socket !== undefined && rooms !== undefined)
-        this.#sessions!.save({ sid: id, pid: socket.pid, rooms: [...rooms], data: socket.data, isConnected: true });
-    });
+  #saveSession(id: string): Promise<void> | undefined {
+    if (this.#sessions === null) return undefined;
+    if (!this.#unsaved.has(id)) this.#unsaved.set(id, this.#saveAtEndOfTurn(id));
+    return this.#unsaved.get(id);
+  }
+
+  async #saveAtEndOfTurn(id: string): Promise<void> {
+    // only then does the namespace have the socket and its data
+    await new Promise(setImmediate);
+    this.#unsaved.delete(id);
+    const socket = this.nsp.sockets.get(id);
+    const rooms = this.socketRooms(id);
+    if (socket === undefined || rooms === undefined) return;
+    const data = this.#sendable('data', socket.data);
+    await this.#sessions!.save({ sid: id, pid: socket.pid, rooms: [...rooms], data, isConnected: true });
+  }
+
+  /** The other servers by id. `socket.io-adapter` has this property, but not in its types. */
+  get #listed(): ReadonlyMap<string, unknown> {
+    return (this as unknown as { readonly nodesMap: ReadonlyMap<string, unknown> }).nodesMap;
+  }
+
+  /** Requests stop waiting for the server. */
+  #remove(uid: string): void {
+    const nsp = this.nsp.name;
+    this.onMessage({ uid, nsp, type: MessageType.ADAPTER_CLOSE });
+    for (const requestId of this.#clientCounts.takeRequestsFor(uid))
+      this.onResponse({ uid, nsp, type: MessageType.BROADCAST_CLIENT_COUNT, data: { requestId, clientCount: 0 } });
   }
 
   /** The nodes of all other servers, except those without a client in the message's rooms (no rooms: all clients). */
   #nodesFor(message: ClusterMessage): Set<string> {
     const rooms = isPlainBroadcast(message) ? message.data.opts.rooms : [];
-    const nodes = new Set<string>();
-    // `socket.io-adapter` has this property, but not in its types
-    const { nodesMap } = this as unknown as { readonly nodesMap: ReadonlyMap<string, unknown> };
-    for (const server of nodesMap.keys()) {
+    const nodes = this.#servers.nodesOfUnlisted();
+    for (const server of this.#listed.keys()) {
       if (!this.#emptyRooms.areEmptyAt(server, rooms)) nodes.add(nodeOf(server));
     }
     return nodes;
   }
 
-  #onMessage(message: ClusterMessage | ClusterResponse | RoomsMessage, offset: string, _: number, id: string): void {
-    const { uid: sender } = message as { uid: string };
-    if (message.type === 'rooms') return this.#emptyRooms.onNote(sender, message.note);
+  #onMessage(message: Message, offset: string, _: number, id: string): void {
+    const { uid: sender } = message;
+    // without state recovery, the clients of this server already have its own events
+    if (sender === this.uid && this.#sessions === null) return;
+    if (message.type === 'rooms') return this.#emptyRooms.onNote(sender, original(message.note));
+    if ('data' in message) message.data = original(message.data);
+    if (message.type === MessageType.INITIAL_HEARTBEAT) this.#servers.onGreeting(sender);
+    if (message.type === MessageType.ADAPTER_CLOSE) this.#servers.onClosed(sender);
+    if (message.type === MessageType.BROADCAST_CLIENT_COUNT) this.#clientCounts.onCount(message.data.requestId, sender);
     const request = message as ClusterMessage;
-    // `onMessage` also handles responses
-    if (!isPlainBroadcast(request)) return this.onMessage(request, offset);
+    try {
+      if (isPlainBroadcast(request)) this.#onBroadcast(request, offset, id);
+      // `onMessage` also handles responses
+      else this.onMessage(request, offset);
+    } finally {
+      this.#servers.onHeard(sender);
+    }
+  }
+
+  #onBroadcast(request: Broadcast, offset: string, id: string): void {
+    const { uid: sender } = request;
     const { packet, opts } = request.data;
     if (this.#buffers.size > 0 && isRecoverable(request)) {
       // keep a copy, because the offset is added to the packet itself below
@@ -236,7 +357,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     if (this.#hasClientIn(opts.rooms)) {
       if (this.#sessions !== null && isRecoverable(request)) (packet as { data: unknown[] }).data.push(offset);
       this.#deliverHere(packet, opts);
-    } else if (this.#sessions === null && sender !== this.uid) this.#emptyRooms.onUnneededEvent(sender, opts.rooms);
+    } else if (this.#sessions === null && sender !== NOT_A_SERVER) this.#emptyRooms.onUnneededEvent(sender, opts.rooms);
   }
 
   #hasClientIn(rooms: readonly string[]): boolean {
@@ -245,8 +366,13 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   #deliverHere(packet: unknown, { rooms, except, flags }: Broadcast['data']['opts']): void {
     const options = { rooms: new Set(rooms), except: new Set(except), flags: { ...flags, local: true } };
-    const isSent = broadcastLocally(this, packet as object, options);
-    if (!isSent) void super.broadcast(packet, options);
+    try {
+      const isSent = broadcastLocally(this, packet as object, options);
+      // `super.broadcast` is asynchronous, and would turn an error into an unhandled rejection
+      if (!isSent) Adapter.prototype.broadcast.call(this, packet, options);
+    } catch (error) {
+      this.#channel.warn(`an event cannot be sent to clients: ${String(error)}`);
+    }
   }
 
   /**
@@ -257,10 +383,6 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     if (this.#sessions === null) return;
     for (const socket of this.nsp.sockets.values()) socket.conn.close();
   }
-}
-
-function nodeOf(server: string): string {
-  return server.slice(0, NODE_ID_LENGTH);
 }
 
 /** Whether servers use this message to find each other. */

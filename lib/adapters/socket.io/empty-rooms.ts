@@ -3,6 +3,7 @@
  * without having a client for it sends a note to the sender, and another note when a client joins the room. Multicast routers
  * prune their trees in the same way.
  */
+import { RecentNames } from './recent-names.js';
 
 /** What one server tells another about its own rooms. */
 export interface RoomNote {
@@ -18,8 +19,6 @@ const NOTE_VALID_MS = 15_000;
 const SENT_NOTE_MEMORY_MS = 2 * NOTE_VALID_MS;
 /** Notes about empty rooms are not urgent, so they are sent in batches. */
 const NOTE_BATCH_MS = 50;
-/** Maximum empty rooms to remember per server. Events for any others are sent even if no client needs them. */
-const ROOMS_MAX = 100_000;
 
 export class EmptyRooms {
   readonly #send: (server: string, note: RoomNote) => void;
@@ -77,42 +76,4 @@ export class EmptyRooms {
 /** Removes expired rooms, and servers for which none remain, because these may have left. */
 function removeExpired(byServer: Map<string, RecentNames>): void {
   for (const [server, rooms] of byServer) if (rooms.removeExpired() === 0) byServer.delete(server);
-}
-
-/** A set of names. Each expires `validMs` after it was last added. */
-class RecentNames {
-  readonly #validMs: number;
-  /** The time when each name was last added, earliest first. */
-  readonly #addedAt = new Map<string, number>();
-
-  constructor(validMs: number) {
-    this.#validMs = validMs;
-  }
-
-  has(name: string): boolean {
-    const addedAt = this.#addedAt.get(name);
-    return addedAt !== undefined && addedAt > performance.now() - this.#validMs;
-  }
-
-  /** Returns false if the set is full. */
-  add(name: string): boolean {
-    this.#addedAt.delete(name);
-    if (this.#addedAt.size >= ROOMS_MAX) return false;
-    this.#addedAt.set(name, performance.now());
-    return true;
-  }
-
-  /** Removes expired names, and returns how many remain. */
-  removeExpired(): number {
-    const since = performance.now() - this.#validMs;
-    for (const [name, addedAt] of this.#addedAt) {
-      if (addedAt > since) break;
-      this.#addedAt.delete(name);
-    }
-    return this.#addedAt.size;
-  }
-
-  delete(name: string): boolean {
-    return this.#addedAt.delete(name);
-  }
 }

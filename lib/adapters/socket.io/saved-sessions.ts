@@ -1,7 +1,10 @@
 /** Stores client sessions, so that any server can restore them. Each session is the newest message of a channel of its own. */
 import { unpack } from 'msgpackr';
-import type { Node } from '../../index.js';
-import { encode, privateName } from '../value-channel.js';
+import type { HalodError, Node } from '../../index.js';
+import { privateName } from '../private-name.js';
+import { encode } from '../value-channel.js';
+import { warn } from '../warn.js';
+import { original, portable } from './values.js';
 
 export interface SavedSession {
   readonly sid: string;
@@ -43,10 +46,18 @@ export class SavedSessions {
     this.#maxAgeMs = maxAgeMs;
   }
 
-  save(session: SavedSession): void {
-    this.#node.publish(this.#channelOf(session.pid), encode(session)).catch(() => {
-      // the client will begin a new session when it reconnects, which Socket.IO reports to the app
-    });
+  /** Never rejects. Without a saved session the client begins a new one, which Socket.IO reports to the app. */
+  async save(session: SavedSession): Promise<void> {
+    const channel = this.#channelOf(session.pid);
+    try {
+      await this.#node.publish(channel, encode(portable(session)));
+    } catch (error) {
+      // the node is stopping or cut off, and reports that itself
+      if ((error as Partial<HalodError>).retry) return;
+      warn(this.#node, `the rooms and data of a Socket.IO client cannot be saved for its recovery: ${String(error)}`);
+      // an earlier state of the session must not be restored
+      await this.#node.publish(channel, null).catch(() => undefined);
+    }
   }
 
   /** Returns a session and deletes it. Returns undefined if the client left it too long ago. */
@@ -55,7 +66,7 @@ export class SavedSessions {
     const { messages } = await this.#node.history(channel, { limit: 1 });
     const last = messages.at(-1);
     if (!(last?.data instanceof Uint8Array)) return undefined;
-    const session = unpack(last.data) as SavedSession;
+    const session = original(unpack(last.data) as SavedSession);
     if (!session.isConnected && last.time < Date.now() - this.#maxAgeMs) return undefined;
     // a later call then finds no session
     await this.#node.publish(channel, null);

@@ -1,0 +1,137 @@
+/**
+ * The other servers of a namespace. `socket.io-adapter` lists each server that it hears from, and removes it after ten silent
+ * seconds. This class removes it as soon as it is known to be gone, and covers the time in which the list is incomplete.
+ */
+import type { Node } from '../../index.js';
+import { ClusterNodes, type NodeWatcher } from './cluster-nodes.js';
+import { RecentNames } from './recent-names.js';
+
+/** What the list needs from its adapter. */
+export interface ServersPorts {
+  /** The ids of the servers that `socket.io-adapter` lists. */
+  listed(): Iterable<string>;
+  remove(server: string): void;
+  /** Asks all servers for a heartbeat. */
+  greet(): void;
+  onStopped(): void;
+}
+
+// The id of a server (`uid`) is that of its node, then the node's `run` (but not in earlier releases), then a random part.
+const NODE_ID_LENGTH = 20;
+const RANDOM_LENGTH = 16;
+
+/** For this long after a greeting, events also go to nodes without a known server, because its answer may be on the way. */
+const ANSWER_MS_MAX = 10_000;
+/** How long a new server's requests wait for the answers. Nodes without a server for the namespace never answer. */
+const FIRST_REQUEST_WAIT_MS = 500;
+/** The last events of a server may arrive after it has closed, because they take another route. */
+const CLOSED_MEMORY_MS = 30_000;
+
+export function nodeOf(server: string): string {
+  return server.slice(0, NODE_ID_LENGTH);
+}
+
+export class Servers implements NodeWatcher {
+  /** Resolves once each node has a known server, or had the time to name one. */
+  readonly known: Promise<void>;
+  readonly channel: string;
+  readonly #node: Node;
+  readonly #nodes: ClusterNodes;
+  readonly #ports: ServersPorts;
+  readonly #closed = new RecentNames(CLOSED_MEMORY_MS);
+  #endWait!: () => void;
+  /** Runs while answers to a greeting are expected. */
+  #greeting: NodeJS.Timeout | null = null;
+  #hasStarted = false;
+  #isClosed = false;
+  /** Whether the node of this server had another server for the namespace at the greeting. */
+  #hasSibling = false;
+
+  constructor(node: Node, channel: string, ports: ServersPorts) {
+    this.channel = channel;
+    this.#node = node;
+    this.#nodes = ClusterNodes.of(node);
+    this.#ports = ports;
+    this.#nodes.watchers.add(this);
+    this.known = new Promise((resolve) => {
+      this.#endWait = resolve;
+    });
+    setTimeout(() => this.#endWait(), FIRST_REQUEST_WAIT_MS).unref();
+  }
+
+  /** The id for this server. The node only has an id once it has started. */
+  idWith(random: string): string {
+    return `${this.#node.id}${this.#nodes.run}${random}`;
+  }
+
+  /** Called once this server receives messages. */
+  start(): void {
+    this.#hasStarted = true;
+    this.#greet();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#nodes.watchers.delete(this);
+    this.#endWait();
+  }
+
+  /** The nodes that may have a server that is not listed, because it has not answered yet or this one no longer listens. */
+  nodesOfUnlisted(): Set<string> {
+    if (this.#isClosed) return new Set(this.#nodes.alive);
+    if (this.#greeting === null) return new Set();
+    const nodes = new Set(this.#nodes.alive);
+    if (!this.#hasSibling) nodes.delete(this.#node.id);
+    for (const server of this.#ports.listed()) nodes.delete(nodeOf(server));
+    return nodes;
+  }
+
+  /** Called after each message of a server, which `socket.io-adapter` has therefore listed. */
+  onHeard(server: string): void {
+    if (this.#closed.has(server) || this.#nodes.isGone(nodeOf(server))) this.#ports.remove(server);
+    else this.#endWaitIfComplete();
+  }
+
+  /** A node that starts again within seconds may never be declared failed, but the servers of its earlier run are gone. */
+  onGreeting(server: string): void {
+    for (const other of this.#ports.listed()) {
+      const isSameRun = other.slice(0, -RANDOM_LENGTH) === server.slice(0, -RANDOM_LENGTH);
+      if (nodeOf(other) === nodeOf(server) && !isSameRun) this.#ports.remove(other);
+    }
+  }
+
+  onClosed(server: string): void {
+    this.#closed.removeExpired();
+    this.#closed.add(server);
+  }
+
+  onNodeGone(id: string): void {
+    for (const server of this.#ports.listed()) if (nodeOf(server) === id) this.#ports.remove(server);
+    this.#endWaitIfComplete();
+  }
+
+  onNodeBack(): void {
+    if (this.#hasStarted) this.#greet();
+  }
+
+  onStopped(): void {
+    this.#ports.onStopped();
+  }
+
+  #greet(): void {
+    clearTimeout(this.#greeting ?? undefined);
+    this.#greeting = setTimeout(() => {
+      this.#greeting = null;
+    }, ANSWER_MS_MAX).unref();
+    this.#hasSibling = [...this.#nodes.watchers].some((other) => other !== this && other.channel === this.channel);
+    this.#ports.greet();
+    this.#endWaitIfComplete();
+  }
+
+  #endWaitIfComplete(): void {
+    if (this.#greeting === null || this.nodesOfUnlisted().size > 0) return;
+    clearTimeout(this.#greeting);
+    this.#greeting = null;
+    this.#endWait();
+  }
+}
