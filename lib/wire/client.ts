@@ -76,6 +76,12 @@ export type ClientMessage =
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 
+/** The message with this `id` was deleted or, if it is null, all messages before `position`. */
+export interface ListedDeletion {
+  readonly id: string | null;
+  readonly position: string;
+}
+
 export interface PublishedResult {
   readonly id: string;
   readonly channel: string;
@@ -132,7 +138,14 @@ export type ServerMessage =
   /** The reader has everything up to this position, although no message came. */
   | { type: 'position'; channel: string; position: string }
   | { type: 'published'; ref: number; results: readonly PublishOutcome[] }
-  | { type: 'history'; ref: number; messages: readonly WireMessage[]; position: string; gap: boolean }
+  | {
+      type: 'history';
+      ref: number;
+      messages: readonly WireMessage[];
+      position: string;
+      gap: boolean;
+      deleted?: readonly ListedDeletion[];
+    }
   | {
       type: 'presence';
       ref: number;

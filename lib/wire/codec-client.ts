@@ -273,11 +273,12 @@ export class HistoryMessage implements WireMessage {
 export function serverJson(message: ServerMessage): string {
   if (message.type === 'message') return JSON.stringify(withoutBytes(message));
   if (message.type !== 'history') return JSON.stringify(message);
-  const { ref, messages, position, gap } = message;
+  const { ref, messages, position, gap, deleted } = message;
   const texts = messages.map((m) =>
     m instanceof HistoryMessage ? entryJson(m.entry) : JSON.stringify(withoutBytes(m)),
   );
-  return `{"type":"history","ref":${ref},"messages":[${texts.join()}],"position":"${position}","gap":${gap}}`;
+  const rest = JSON.stringify({ position, gap, deleted }).slice(1);
+  return `{"type":"history","ref":${ref},"messages":[${texts.join()}],${rest}`;
 }
 
 /** JSON has no bytes, so they become base64, with `encoding: 'base64'`. */

@@ -1,5 +1,5 @@
 /** A stored message as nodes hand it to each other and to transports, and the answer to a publish. */
-import type { Data } from './client.js';
+import type { Data, ListedDeletion } from './client.js';
 import type { ErrorCode } from './errors.js';
 import type { LogId } from './ids.js';
 import type { MessageKind } from './message-kind.js';
@@ -72,6 +72,14 @@ export function ephemeralEntry({ channel, id, user, time, data }: EphemeralMessa
 /** False for deletions and deleted messages, which readers of history do not get. */
 export function isVisible({ kind }: Entry): boolean {
   return kind !== 'deletion' && kind !== 'erased';
+}
+
+/** The field `deleted` of a page of history, which is left out if there are no deletions among these entries. */
+export function deletionsIn(entries: readonly Entry[]): { deleted?: ListedDeletion[] } {
+  const deleted = entries
+    .filter(({ kind }) => kind === 'deletion')
+    .map((entry) => ({ id: JSON.parse(entry.data as string) as string | null, position: positionAfter(entry) }));
+  return deleted.length === 0 ? {} : { deleted };
 }
 
 export function messageIdOf(m: {

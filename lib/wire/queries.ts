@@ -1,5 +1,5 @@
 /** Queries of apps about a channel, and their answers, the same for the client and an embedded node. */
-import type { After, PresentMember, WireMessage } from './client.js';
+import type { After, ListedDeletion, PresentMember, WireMessage } from './client.js';
 
 /** Where a subscription begins. */
 export interface StartOptions {
@@ -23,6 +23,8 @@ export interface History<T = unknown> {
   readonly position: string;
   /** Some messages after the requested `after` are no longer there. */
   readonly gap: boolean;
+  /** With `after`: the deletions up to `position`, if there are any. */
+  readonly deleted?: readonly ListedDeletion[];
 }
 
 /** Who reads a channel. `count` is the number of all users, of whom at most 1,000 are named. */

@@ -4,6 +4,7 @@
  */
 import { historyPlace } from '../../wire/after.js';
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
+import { deletionsIn } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -149,9 +150,16 @@ export class Sessions {
       if (session.sink.isInDebt === true) return session.refuse(m, plainError('too-many'));
       if (!this.permissions.maySubscribe(session, channel)) return session.refuse(m, plainError('forbidden'));
       if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
-      const { position, gap } = result.value;
+      const { entries, position, gap } = result.value;
       const messages = this.#ports.renderHistory(channel, result.value);
-      session.send({ type: 'history', ref, messages, position: formatPosition(position), gap });
+      session.send({
+        type: 'history',
+        ref,
+        messages,
+        position: formatPosition(position),
+        gap,
+        ...deletionsIn(entries),
+      });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
     this.#query(session, () => this.#ports.history(channel, historyPlace(m), limit, answer, now, mayContinue));

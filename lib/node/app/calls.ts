@@ -7,7 +7,7 @@ import { checkChannel } from '../../core/session/grants.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
-import { isVisible } from '../../wire/entry.js';
+import { deletionsIn, isVisible } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
@@ -97,7 +97,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     await this.#ready;
     const { entries, position, gap } = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
     const messages = entries.filter(isVisible).map(wireMessageOf) as WireMessage<D>[];
-    return { messages, position: formatPosition(position), gap };
+    return { messages, position: formatPosition(position), gap, ...deletionsIn(entries) };
   }
 
   /** Deletes a message on all nodes and on disk. Readers of the channel receive `deleted`. @throws HalodError */

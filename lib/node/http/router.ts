@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { historyPlace } from '../../wire/after.js';
-import { isVisible } from '../../wire/entry.js';
+import { deletionsIn, isVisible } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH } from '../../wire/handshake.js';
@@ -252,8 +252,8 @@ export class Router {
     // check again, because the client may have been kicked meanwhile
     this.#checkChannel(call, access);
     const messages = entries.filter(isVisible).map(jsonOf).join(',');
-    const json = `{"messages":[${messages}],"position":"${formatPosition(position)}","gap":${gap}}`;
-    sendJson(call.response, 200, json);
+    const rest = JSON.stringify({ position: formatPosition(position), gap, ...deletionsIn(entries) });
+    sendJson(call.response, 200, `{"messages":[${messages}],${rest.slice(1)}`);
   }
 
   /** Deletes the message whose id follows the channel, or the whole history. */
