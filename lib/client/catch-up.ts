@@ -1,30 +1,46 @@
 /**
- * Lets a subscription catch up with the client, which has read the channel further: the subscription began at an earlier message,
- * or its iterator was too slow. It first gets the missing messages from the history, and then those that arrived meanwhile. A
- * `ChannelReader` of its own drops the messages that are in both.
+ * Serves a subscription that is not where the client is in the channel: it began elsewhere, or its iterator was too slow. It
+ * first gets the missing messages from the history, and then those that arrived meanwhile. A `ChannelReader` of its own drops
+ * the messages that it already has, or that lie before its start.
  */
-import type { After, WireMessage } from '../wire/client.js';
+import { isStartWord } from '../wire/after.js';
+import type { After, ListedDeletion, WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
+import { PositionVector } from './core/position-vector.js';
 import { ChannelReader, forApplication } from './core/reader.js';
 import type { Subscribed, Subscription } from './subscription.js';
 
+export interface CatchUpParent {
+  /** The subscription has found a gap that the client's other subscriptions do not have. */
+  emitGap(gap: ClientGap): void;
+  /** A subscription that `ready()` may have waited for is active or closed. */
+  onActive(): void;
+}
+
 export class CatchUp {
+  /** The subscription knows where it begins, so it gets every message that is published from now on. */
+  isActive: boolean;
   readonly #subscription: Subscription;
+  readonly #parent: CatchUpParent;
   readonly #reader: ChannelReader;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
   /** More deliveries have arrived than `#deferred` may hold, so the history must be read further. */
   #overflowed = false;
+  /** Deletions that the subscription got ahead of the messages before them. */
+  #earlyDeletions: ListedDeletion[] = [];
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
 
-  /** `progress` says which messages the subscription already has. */
-  constructor(subscription: Subscription, after: After, progress?: ExportedChannel) {
+  /** `progress` says which messages the subscription already has, if it is not new. */
+  constructor(subscription: Subscription, parent: CatchUpParent, after: After, progress?: ExportedChannel) {
     this.#subscription = subscription;
+    this.#parent = parent;
+    this.isActive = progress !== undefined;
     this.#reader = new ChannelReader(subscription.channel, after, progress);
     subscription.reader = this.#reader;
     void this.#readHistory(after);
@@ -36,16 +52,28 @@ export class CatchUp {
   }
 
   deliver(message: WireMessage): void {
+    // a deletion does not wait, because the message may be on the screen or among the unread ones
+    if (message.delete && this.#deferred !== undefined && this.isActive && !this.#reader.covers(message.position)) {
+      const deletion = { id: message.data as string | null, position: message.position };
+      this.#earlyDeletions = [...this.#earlyDeletions.slice(1 - CLIENT_LIMITS.deferredMax), deletion];
+      this.#subscription.onDeleted(deletion.id, this.#reader.position);
+    }
     this.#afterHistory(() => this.#deliverIfNew(message));
   }
 
-  /** Ignored while catching up: the subscription is reported as active with the first page of the history. */
+  /** The first time, the subscription is reported as active with the first page of the history instead. */
   onSubscribed(event: Subscribed): void {
-    if (this.#deferred === undefined) this.#subscription.onSubscribed(event);
+    if (this.isActive) this.#subscription.onSubscribed({ ...event, position: this.#reader.position });
   }
 
-  onGap(gap: ClientGap): void {
-    this.#afterHistory(() => this.#reportGap(gap));
+  onGap(gap: ClientGap, before: After): void {
+    // if the gap has not moved the position, it is not known where the missing messages were
+    const hasMoved = isStartWord(before) || !covers(before, gap.position);
+    this.#afterHistory(() => {
+      if (hasMoved && this.#reader.covers(gap.position)) return;
+      this.#reportGap(gap);
+      this.#reader.onGap(gap.position, gap.reason);
+    });
   }
 
   /** Calls `end` once all earlier messages have been delivered. */
@@ -57,7 +85,7 @@ export class CatchUp {
   #afterHistory(deliver: () => void): void {
     if (this.#deferred === undefined) return deliver();
     // without room, drop it, and read it from the history later
-    if (this.#deferred.length < CLIENT_LIMITS.backlogMax) this.#deferred.push(deliver);
+    if (this.#deferred.length < CLIENT_LIMITS.deferredMax) this.#deferred.push(deliver);
     else this.#overflowed = true;
   }
 
@@ -65,7 +93,8 @@ export class CatchUp {
     const subscription = this.#subscription;
     for (let after = start; !subscription.closed; ) {
       this.#deferred = [];
-      await subscription.waitForRoom();
+      // `now` is asked for at once, so that the question precedes the application's next publish
+      if (after !== 'now') await subscription.waitForRoom();
       // drop what has arrived so far, because the next page includes it
       this.#deferred = [];
       this.#overflowed = false;
@@ -75,21 +104,19 @@ export class CatchUp {
         await new Promise((resolve) => setTimeout(resolve, CLIENT_LIMITS.retryCapMs));
         continue;
       }
-      const { channel } = subscription;
-      // an application that resumes from here must get the messages of this page
-      const position = page.messages.length > 0 ? this.#reader.position : page.position;
-      if (page.gap) this.#reportGap({ channel, reason: 'age', position });
-      const isFirstPage = after === start;
-      if (isFirstPage) subscription.onSubscribed({ channel, position, recovered: !page.gap });
-      for (const message of page.messages) this.#deliverIfNew(message);
-      if (page.messages.length === 0 && !this.#overflowed) break;
+      this.#deliverPage(page);
+      // a page without messages that has moved the position is not the last one, because its messages were deleted
+      const isLast = after === 'now' || (page.messages.length === 0 && page.position === after);
+      if (isLast && !this.#overflowed) break;
       after = page.position;
     }
     const deferred = this.#deferred ?? [];
     this.#deferred = undefined;
     // if one of these fills the iterator again, `#afterHistory` defers the rest once more
     for (const deliver of deferred) this.#afterHistory(deliver);
-    if (this.#deferred === undefined) this.#onCaughtUp?.();
+    if (this.#deferred !== undefined) return;
+    this.#earlyDeletions = [];
+    this.#onCaughtUp?.();
   }
 
   /** Returns undefined if the request failed and may be repeated, or if the subscription has failed. */
@@ -102,20 +129,60 @@ export class CatchUp {
     }
   }
 
+  #deliverPage(page: History): void {
+    const { channel } = this.#subscription;
+    // an application that resumes from here must get the messages of this page
+    const position = page.messages.length > 0 ? this.#reader.position : page.position;
+    if (!this.isActive) {
+      this.isActive = true;
+      this.#subscription.onSubscribed({ channel, position, recovered: !page.gap });
+      this.#parent.onActive();
+    }
+    if (page.gap) {
+      const gap = { channel, reason: 'age', position } as const;
+      this.#reportGap(gap);
+      this.#parent.emitGap(gap);
+    }
+    const deletions = [...(page.deleted ?? [])];
+    for (const message of page.messages) {
+      while (deletions.length > 0 && covers(message.position, deletions[0]!.position)) this.#delete(deletions.shift()!);
+      this.#deliverIfNew(message);
+    }
+    for (const deletion of deletions) this.#delete(deletion);
+    // after a gap, the page's position no longer names the logs that are lost
+    if (page.gap) this.#reader.onGap(page.position, 'unknown');
+    else this.#reader.onPosition(page.position);
+  }
+
   #deliverIfNew(message: WireMessage): void {
     let result = this.#reader.check(message);
     if (result === 'hole') {
-      // the gap was already reported, or the history begins here
+      // the gap was already reported, or the history begins here, or it leaves out a deleted message
       this.#reader.allowJumps();
       result = this.#reader.check(message);
     }
     if (result !== 'new') return;
     const accepted = forApplication(message, this.#reader.accept(message));
-    if (accepted) this.#subscription.deliver(accepted);
+    if (accepted === undefined) return;
+    if (message.delete) return this.#delete({ id: message.data as string | null, position: message.position });
+    const isDeleted = ({ id, position }: ListedDeletion): boolean =>
+      (id === null || id === message.id) && covers(position, message.position);
+    if (!this.#earlyDeletions.some(isDeleted)) this.#subscription.deliver(accepted);
+  }
+
+  #delete({ id, position }: ListedDeletion): void {
+    this.#reader.onPosition(position);
+    if (this.#earlyDeletions.some((early) => early.id === id && covers(early.position, position))) return;
+    this.#subscription.onDeleted(id, this.#reader.position);
   }
 
   #reportGap(gap: ClientGap): void {
     this.#reader.allowJumps();
-    this.#subscription.onGap(gap);
+    this.#subscription.onGap(gap, this.#reader.resumeAfter);
   }
+}
+
+/** Whether a reader at position `a` has everything that a reader at `b` has. */
+function covers(a: string, b: string): boolean {
+  return new PositionVector(a).covers(b);
 }

@@ -1,7 +1,8 @@
 /** The client for applications: promises, events and iterators on top of the core. */
 /// <reference lib="esnext.disposable" preserve="true" />
 import { startWithLast } from '../wire/after.js';
-import type { PublishedResult, WireMessage } from '../wire/client.js';
+import { gapError, warnUnheard } from '../wire/backlog.js';
+import type { After, PublishedResult, WireMessage } from '../wire/client.js';
 import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
 import { checkChannel, checkId, checkState, encodeData } from '../wire/payload.js';
@@ -34,7 +35,7 @@ export interface ClientEvents<T = unknown> {
   gap: ClientGap;
   /** A subscription to any channel has become active, for the first time or again. */
   subscribed: Subscribed;
-  /** An error that does not end the client. The error that ends it is in the state `closed`. */
+  /** An error that does not end the client, logged as a warning if there is no listener. The error that ends it is in the state `closed`. */
   error: Error;
 }
 
@@ -74,15 +75,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       {
         ...runtime.ports,
         requestToken: () => void this.#fetchToken(),
-        onState: (value) => {
-          this.emit('state', value);
-          this.#settleReadyWaiters();
-        },
+        onState: (value) => this.#onState(value),
         onMessage: (channel, message) => this.#deliver(channel, message),
-        onGap: (gap) => {
-          this.#channels.get(gap.channel)?.onGap(gap);
-          this.emit('gap', gap);
-        },
+        onGap: (gap, before) => this.#onGap(gap, before),
         onSubscribed: (channel, position, recovered) => {
           this.#channels.get(channel)?.onSubscribed({ channel, position, recovered });
           this.emit('subscribed', { channel, position, recovered });
@@ -92,7 +87,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
           this.#channels.get(channel)?.onMembers(change, this.#core.readers.membersOf(channel)!.presence);
         },
         onSubscriptionEnd: (channel, error) => this.#onSubscriptionEnd(channel, error),
-        onProblem: (error) => this.emit('error', asError(error)),
+        onProblem: (error) => this.#report(asError(error)),
       },
       state,
     );
@@ -132,6 +127,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         core: this.#core,
         stopReading: () => this.#stopReading(channel),
         setPresence: (state) => this.#setPresence(channel, state),
+        listensToGaps: () => this.hasListener('gap'),
+        emitGap: (gap) => this.emit('gap', gap),
+        onActive: () => this.#settleReadyWaiters(),
       });
       this.#channels.set(channel, shared);
       this.#runtime.reschedule();
@@ -173,9 +171,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * application has received, and repeats none.
    */
   exportState(): ExportedState {
-    const state = this.#core.readers.export();
-    for (const [channel, shared] of [...this.#ended, ...this.#channels]) state.channels[channel] = shared.export();
-    return state;
+    const { version, channels } = this.#core.readers.export();
+    const subscribed = [...this.#ended, ...this.#channels].map(([channel, shared]) => [channel, shared.export()]);
+    return { version, channels: { ...channels, ...Object.fromEntries(subscribed) } };
   }
 
   /** Unanswered publishes are rejected, so await them first. */
@@ -206,6 +204,23 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#channels.get(channel)?.deliver(message);
   }
 
+  #onGap(gap: ClientGap, before: After): void {
+    const shared = this.#channels.get(gap.channel);
+    shared?.onGap(gap, before);
+    // a channel without subscriptions is the user's own
+    if (!this.emit('gap', gap) && shared === undefined && this.hasListener('message')) warnUnheard(gapError(gap));
+  }
+
+  #onState(state: ClientState): void {
+    const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
+    if (state.state === 'closed' && state.error !== undefined && !isHeard) warnUnheard(asError(state.error));
+    this.#settleReadyWaiters();
+  }
+
+  #report(error: Error): void {
+    if (!this.emit('error', error)) warnUnheard(error);
+  }
+
   #setPresence(channel: string, changes: PresenceState): void {
     const state = { ...(this.#core.readers.membersOf(channel)?.state as PresenceState | undefined), ...changes };
     checkState(state);
@@ -230,7 +245,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       if (this.#ended.size > PUBLIC_LIMITS.channelsPerSession) this.#ended.delete(this.#ended.keys().next().value!);
       // `aborted` means that the publisher ended the channel with an error
       const hasChannelEnded = isOpen && (error === undefined || error.code === 'aborted');
-      shared.end(failure, hasChannelEnded);
+      shared.end(failure, hasChannelEnded, !isOpen || this.hasListener('error'));
     }
     if (isOpen && failure !== undefined) this.emit('error', failure);
     this.#settleReadyWaiters();
@@ -242,7 +257,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (state.state === 'closed') {
       const error = state.error === undefined ? new HalodError('bad-request', state.reason) : asError(state.error);
       for (const { reject } of this.#readyWaiters.splice(0)) reject(error);
-    } else if (this.#core.isFullySubscribed) {
+    } else if (this.#core.isFullySubscribed && [...this.#channels.values()].every(({ isActive }) => isActive)) {
       for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
     }
   }
@@ -253,7 +268,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       if (typeof token !== 'string' || token === '') throw new TypeError('getToken did not return a token');
       this.#core.setToken(token, this.#runtime.now());
     } catch (error) {
-      this.emit('error', error as Error);
+      this.#report(error as Error);
       this.#core.tokenFailed((error as Error).message, this.#runtime.now());
     }
     this.#runtime.reschedule();

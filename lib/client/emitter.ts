@@ -31,10 +31,13 @@ export class Emitter<Events> {
     return !!this.#listeners.get(event)?.length;
   }
 
-  /** If a listener throws, the others are still called, and the error becomes an uncaught exception. */
-  protected emit<K extends keyof Events>(event: K, value: Events[K]): void {
+  /**
+   * Returns false if there is no listener. If one throws, the others are still called, and the error becomes an uncaught
+   * exception.
+   */
+  protected emit<K extends keyof Events>(event: K, value: Events[K]): boolean {
     const listeners = this.#listeners.get(event) as Listener<Events[K]>[] | undefined;
-    if (listeners === undefined) return;
+    if (listeners === undefined) return false;
     for (const listener of listeners) {
       try {
         listener(value);
@@ -44,5 +47,6 @@ export class Emitter<Events> {
         });
       }
     }
+    return listeners.length > 0;
   }
 }

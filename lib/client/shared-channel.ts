@@ -1,7 +1,7 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
 import type { After, WireMessage } from '../wire/client.js';
 import type { Presence } from '../wire/queries.js';
-import { CatchUp } from './catch-up.js';
+import { CatchUp, type CatchUpParent } from './catch-up.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
@@ -9,7 +9,7 @@ import type { ChannelReader } from './core/reader.js';
 import { type ClientCalls, type Subscribed, Subscription, type SubscriptionParent } from './subscription.js';
 
 /** What a `SharedChannel` needs from the client. */
-export interface SharedChannelParent extends ClientCalls {
+export interface SharedChannelParent extends ClientCalls, CatchUpParent {
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   /** Called when no subscription is left. */
   stopReading(): void;
@@ -34,14 +34,19 @@ export class SharedChannel implements SubscriptionParent {
     this.#reader = parent.core.readers.get(channel)!;
   }
 
-  /** The first subscription starts together with the client's reader. A later one may first have to catch up. */
+  /** Every subscription knows where it begins. */
+  get isActive(): boolean {
+    return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
+  }
+
+  /** The first subscription starts together with the client's reader. A later one may have to start elsewhere. */
   subscribe(after: After | undefined): Subscription {
     const subscription = new Subscription(this.channel, this, this.#parent, this.#reader);
-    const isBehind = this.#subscriptions.size > 0 && after !== undefined && after !== 'now';
-    this.#subscriptions.set(subscription, isBehind ? new CatchUp(subscription, after) : undefined);
+    const start = this.#subscriptions.size === 0 ? undefined : this.#separateStart(after);
+    this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#parent, start));
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
-    if (!isBehind && subscribed !== undefined && this.#parent.core.isFullySubscribed) {
+    if (start === undefined && subscribed !== undefined && this.#parent.core.isFullySubscribed) {
       const position = subscription.position ?? subscribed.position;
       queueMicrotask(() => subscription.onSubscribed({ ...subscribed, position }));
     }
@@ -50,14 +55,24 @@ export class SharedChannel implements SubscriptionParent {
     return subscription;
   }
 
+  /** Where a later subscription begins; undefined if that is where the client's reader is. */
+  #separateStart(after: After | undefined): After | undefined {
+    const reader = this.#reader;
+    if (after !== undefined && after !== 'now') return after;
+    // both take their start from the client's options
+    if (after === undefined && reader.hasDefaultStart && !reader.startsNow) return undefined;
+    const isInterrupted = reader.started && !this.#parent.core.isFullySubscribed;
+    return reader.startsNow && !isInterrupted ? undefined : 'now';
+  }
+
   // calls from the client
 
   deliver(message: WireMessage): void {
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).deliver(message);
   }
 
-  onGap(gap: ClientGap): void {
-    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onGap(gap);
+  onGap(gap: ClientGap, before: After): void {
+    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onGap(gap, before);
   }
 
   onSubscribed(event: Subscribed): void {
@@ -71,10 +86,10 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   /** If the channel itself has ended, subscriptions that are catching up still get all its messages first. */
-  end(error: Error | undefined, hasChannelEnded: boolean): void {
+  end(error: Error | undefined, hasChannelEnded: boolean, isReported?: boolean): void {
     this.#hasEnded = true;
     for (const [subscription, catchUp] of this.#subscriptions) {
-      const end = (): void => subscription.end(error);
+      const end = (): void => subscription.end(error, isReported);
       if (hasChannelEnded && catchUp !== undefined) catchUp.onEnd(end);
       else end();
     }
@@ -87,13 +102,14 @@ export class SharedChannel implements SubscriptionParent {
     const catchUp = this.#subscriptions.get(subscription);
     if (catchUp !== undefined) return catchUp.fallBehind();
     const progress = this.#reader.export();
-    this.#subscriptions.set(subscription, new CatchUp(subscription, progress.position, progress));
+    this.#subscriptions.set(subscription, new CatchUp(subscription, this.#parent, progress.position, progress));
   }
 
   endSubscription(subscription: Subscription, error?: Error): void {
     if (!this.#hasEnded) {
       this.#subscriptions.delete(subscription);
       if (this.#subscriptions.size === 0) this.#parent.stopReading();
+      else this.#parent.onActive();
     }
     subscription.end(error);
   }

@@ -2,11 +2,10 @@
  * A subscription of the application to one channel, with events, async iterators, or both. Messages that arrive while
  * there is neither a listener nor an iterator are kept for the first one.
  */
-import type { PresentMember, PublishedResult, WireMessage } from '../wire/client.js';
+import { Backlog, gapError, type Unread, warnUnheard } from '../wire/backlog.js';
+import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/client.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
-import { Backlog } from './backlog.js';
 import type { MembersChange } from './core/channel-members.js';
-import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { type ChannelReader, positionBefore } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
@@ -21,6 +20,7 @@ export interface Subscribed {
 
 export interface SubscriptionEvents<T = unknown> {
   message: WireMessage<T>;
+  /** Messages are missing. If neither this subscription nor the client has a listener, loops throw the error `gap` instead. */
   gap: ClientGap;
   /** A user has joined the channel, left it, or changed their state there. */
   join: PresentMember;
@@ -68,6 +68,10 @@ export interface ClientCalls {
   };
   /** Changes this client's state in the channel. */
   setPresence(state: PresenceState): void;
+  /** Whether the client has a listener for the gaps of all channels. */
+  readonly listensToGaps: () => boolean;
+  /** Lets the client emit a gap that only one subscription has. */
+  emitGap(gap: ClientGap): void;
 }
 
 /** `T` is the type of the data in this channel, which the client does not check. */
@@ -79,9 +83,9 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   reader: ChannelReader;
   #oldest: string | undefined;
   /** One for each iterator, and `#unclaimed`. */
-  readonly #backlogs = new Set<Backlog<WireMessage<T>>>();
+  readonly #backlogs = new Set<Backlog<T>>();
   /** Messages that arrive while there is neither a listener nor an iterator. */
-  #unclaimed: Backlog<WireMessage<T>> | undefined;
+  #unclaimed: Backlog<T> | undefined;
   /** An iterator has too many unread messages. */
   #isFull = false;
   /** Resolves `waitForRoom`. */
@@ -104,7 +108,9 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * before the first position is known.
    */
   get position(): string | undefined {
-    return positionBefore(this.#unread) ?? (this.#isClosed ? this.#endPosition : this.reader.knownPosition);
+    const next = this.#unread.find(({ message }) => message?.keep !== false);
+    if (next === undefined) return this.#isClosed ? this.#endPosition : this.reader.knownPosition;
+    return next.before ?? positionBefore([next.message!]);
   }
 
   /** Position of the oldest message that this subscription has delivered. `history({ before: oldest })` returns earlier ones. */
@@ -173,28 +179,33 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   // calls from the `SharedChannel`
 
   deliver(message: WireMessage<T>): void {
-    if (message.delete) return this.#delete(message);
+    if (message.delete) return this.onDeleted(message.data as string | null, message.position);
     this.#oldest ??= message.position;
     if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
     if (this.#unclaimed === undefined) this.emit('message', message);
     for (const backlog of this.#backlogs) {
-      backlog.push(message);
-      if (backlog.items.length < CLIENT_LIMITS.backlogMax || this.#isFull) continue;
+      backlog.push({ message });
+      if (!backlog.isFull || this.#isFull) continue;
       this.#isFull = true;
       this.#parent.onFull(this);
     }
   }
 
-  /** `data` is the id of the deleted message, or null for all messages so far. */
-  #delete({ channel, data, position }: WireMessage): void {
-    const id = data as string | null;
-    const isDeleted = (message: WireMessage): boolean => id === null || message.id === id;
-    for (const backlog of this.#backlogs) backlog.items = backlog.items.filter((item) => !isDeleted(item));
-    this.emit('deleted', { channel, id, position });
+  onDeleted(id: string | null, position: string): void {
+    for (const backlog of this.#backlogs) backlog.delete(id);
+    this.emit('deleted', { channel: this.channel, id, position });
   }
 
-  onGap(gap: ClientGap): void {
-    this.emit('gap', gap);
+  /** `before` is the position before the missing messages. */
+  onGap(gap: ClientGap, before: After): void {
+    if (this.#emitGap(gap)) return;
+    if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
+    if (this.#backlogs.size === 0) warnUnheard(gapError(gap));
+    for (const backlog of this.#backlogs) backlog.push({ gap, before });
+  }
+
+  #emitGap(gap: ClientGap): boolean {
+    return this.emit('gap', gap) || this.#calls.listensToGaps();
   }
 
   onMembers({ joined, updated, left }: MembersChange, present: Presence): void {
@@ -213,14 +224,16 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     if (!this.#isClosed) this.#parent.endSubscription(this, error);
   }
 
-  end(error: Error | undefined): void {
+  /** `isReported`: the application learns of the error from the client. */
+  end(error: Error | undefined, isReported = false): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#error = error;
     this.#endPosition = this.reader.knownPosition;
     for (const backlog of this.#backlogs) backlog.finish(error);
     this.#onRoom?.();
-    if (error !== undefined) this.emit('error', error);
+    const hasLoop = this.#backlogs.size > (this.#unclaimed === undefined ? 0 : 1);
+    if (error !== undefined && !this.emit('error', error) && !hasLoop && !isReported) warnUnheard(error, this.channel);
     this.emit('close', undefined);
   }
 
@@ -233,7 +246,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   export(): ExportedChannel {
-    return this.reader.export(this.#unread);
+    const exported = this.reader.export(this.#unread.flatMap(({ message }) => message ?? []));
+    return { ...exported, position: this.position ?? exported.position };
   }
 
   /**
@@ -244,11 +258,11 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#unclaimed === undefined ? this.#unread.length + 1 : 0;
   }
 
-  /** The messages that the slowest iterator has not returned yet. */
-  get #unread(): readonly WireMessage<T>[] {
+  /** What the slowest iterator has not returned yet. */
+  get #unread(): readonly Unread<T>[] {
     return [...this.#backlogs].reduce(
       (longest, { items }) => (items.length > longest.length ? items : longest),
-      [] as readonly WireMessage<T>[],
+      [] as readonly Unread<T>[],
     );
   }
 
@@ -257,17 +271,14 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#backlogs.size > 0 || this.hasListener('message');
   }
 
-  #addBacklog(items: WireMessage<T>[] = []): Backlog<WireMessage<T>> {
-    const backlog: Backlog<WireMessage<T>> = new Backlog(
-      items,
-      () => this.#checkRoom(),
-      () => {
-        // the application has left its loop, so keep what it has not read for the next listener or iterator
-        this.#backlogs.delete(backlog);
-        if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog(backlog.items);
-        this.#checkRoom();
-      },
-    );
+  #addBacklog(items?: readonly Unread<T>[]): Backlog<T> {
+    const onLeft = (): void => {
+      // keep what the loop has not read for the next listener or iterator
+      if (this.#backlogs.delete(backlog) && !this.#hasReceiver) this.#unclaimed = this.#addBacklog(backlog.items);
+      this.#checkRoom();
+    };
+    const parent = { onLeft, onRoom: () => this.#checkRoom(), emitGap: (gap: ClientGap) => this.#emitGap(gap) };
+    const backlog: Backlog<T> = new Backlog(parent, items);
     this.#backlogs.add(backlog);
     return backlog;
   }
@@ -276,7 +287,11 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   #deliverUnclaimed(): void {
     const unclaimed = this.#unclaimed;
     if (unclaimed === undefined) return;
-    while (unclaimed.items.length > 0 && this.hasListener('message')) this.emit('message', unclaimed.items.shift()!);
+    while (unclaimed.items.length > 0 && this.hasListener('message')) {
+      const { message, gap } = unclaimed.shift()!;
+      if (gap === undefined) this.emit('message', message);
+      else if (!this.#emitGap(gap)) warnUnheard(gapError(gap));
+    }
     if (unclaimed.items.length > 0) return;
     this.#unclaimed = undefined;
     this.#backlogs.delete(unclaimed);
@@ -284,7 +299,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   #checkRoom(): void {
-    for (const { items } of this.#backlogs) if (items.length > CLIENT_LIMITS.backlogLow) return;
+    if (!this.#isFull) return;
+    for (const { hasRoom } of this.#backlogs) if (!hasRoom) return;
     this.#isFull = false;
     this.#onRoom?.();
   }

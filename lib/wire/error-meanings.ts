@@ -12,6 +12,7 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
   'not-found': 'no such path',
   'method-not-allowed': 'the path exists, the method does not',
   'not-acceptable': 'no transport matches the Accept header',
+  gap: 'a loop over a subscription has missed messages that are no longer kept; only the libraries report it',
   'too-large': 'the body, the data or a frame is over its limit',
   'unsupported-media-type':
     'the Content-Type must be application/json (the form type that curl sends by default is accepted too)',

@@ -14,6 +14,7 @@ export const ERRORS = {
   'not-found': { status: 404, retry: false },
   'method-not-allowed': { status: 405, retry: false },
   'not-acceptable': { status: 406, retry: false },
+  gap: { status: 410, retry: false },
   'too-large': { status: 413, retry: false },
   'unsupported-media-type': { status: 415, retry: false },
   order: { status: 409, retry: true },

@@ -1,13 +1,13 @@
 /** A subscription that reads the history while messages arrive, with a scripted history. */
 import test from 'ava';
-import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { ChannelReader } from '../../lib/client/core/reader.js';
 import { SharedChannel, type SharedChannelParent } from '../../lib/client/shared-channel.js';
 import type { HistoryOptions } from '../../lib/wire/queries.js';
+import { FILLING, PADDING } from './cluster.js';
 import { L1, message } from './script.js';
 
 /** Message `n` of the channel, counted from 1. */
-const numbered = (n: number) => message('log', String(n), `${L1}.${n.toString(36)}`);
+const numbered = (n: number) => ({ ...message('log', String(n), `${L1}.${n.toString(36)}`), data: PADDING });
 
 /** The messages after a position, or from the start. */
 function historyAfter(total: number, { after = 'start', limit = 0 }: HistoryOptions) {
@@ -18,7 +18,7 @@ function historyAfter(total: number, { after = 'start', limit = 0 }: HistoryOpti
 
 test('if a channel ends while a slow loop catches up, the loop still gets every message', async (t) => {
   // the first page and what arrives meanwhile are more than an iterator keeps
-  const [before, total] = [CLIENT_LIMITS.backlogLow, CLIENT_LIMITS.backlogLow + CLIENT_LIMITS.backlogMax];
+  const [before, total] = [50, 50 + FILLING];
   let published: number = before;
   const history = async (_channel: string, options: HistoryOptions) => {
     const page = historyAfter(published, options);
@@ -29,7 +29,7 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     return page;
   };
   const readers = new Map([['log', new ChannelReader('log', 'now')]]);
-  const parent = { client: { history }, core: { readers, isFullySubscribed: false }, stopReading: () => undefined };
+  const parent = { client: { history }, core: { readers, isFullySubscribed: false }, onActive: () => undefined };
   const channel = new SharedChannel('log', parent as unknown as SharedChannelParent);
   channel.subscribe('now');
   const loop = channel.subscribe('start')[Symbol.asyncIterator]();

@@ -1,6 +1,7 @@
 /** Real nodes in the test's process, for tests of the client. They listen on free loopback ports. */
 
 import { createNode, type GivenOptions, type Node } from '../../lib/index.js';
+import { BACKLOG_BYTES_MAX } from '../../lib/wire/backlog.js';
 
 export class ClientTestCluster {
   readonly nodes: Node[] = [];
@@ -66,6 +67,10 @@ export class ClientTestCluster {
     await Promise.all(this.nodes.map((node) => node.close({ drain: false })));
   }
 }
+
+/** Padding with which `FILLING` messages are more than an iterator keeps. */
+export const PADDING = 'x'.repeat(60_000);
+export const FILLING = Math.ceil(BACKLOG_BYTES_MAX / PADDING.length) + 50;
 
 /** Waits until `holds` returns true; rejects after the deadline, with `what` in the error. */
 export function until(what: string, holds: () => boolean, deadlineMs = 15_000): Promise<void> {

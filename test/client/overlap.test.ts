@@ -135,3 +135,24 @@ test('if two nodes order the logs differently, each message arrives once, and th
 function haveSamePublisher(a: Entry, b: Entry): boolean {
   return a.numbering !== undefined && a.numbering[0] === b.numbering?.[0];
 }
+
+for (const [reason, position] of [
+  ['size', '1~log-id-1.2'],
+  ['lost', '1~log-id-1.3~log-id-2-.1'],
+] as const) {
+  test(`a gap for \`${reason}\` on the new connection is not reported if the old one has dealt with it`, (t) => {
+    const s = new ScriptedClient().start();
+    s.core.subscribe('room', '1~log-id-1.1');
+    const old = s.accept();
+    s.confirmSubscriptions();
+    s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 5_000 });
+    s.advance(1);
+    const next = s.accept();
+    const gap = { type: 'gap', channel: 'room', reason, position } as const;
+    s.receive(old, message('room', 'a', 'log-id-1.3'), ...(reason === 'lost' ? [gap] : []));
+    // this finishes the move, and the gap follows
+    s.confirmSubscriptions(next);
+    s.receive(next, gap);
+    t.deepEqual(s.seen, reason === 'lost' ? ['a', 'gap:lost'] : ['a']);
+  });
+}

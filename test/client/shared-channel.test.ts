@@ -2,7 +2,7 @@
 import test from 'ava';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { type Client, connect, HalodError, type Subscription } from '../../lib/client/index.js';
-import { ClientTestCluster, until } from './cluster.js';
+import { ClientTestCluster, FILLING, PADDING, until } from './cluster.js';
 
 interface Opened {
   readonly cluster: ClientTestCluster;
@@ -10,7 +10,7 @@ interface Opened {
 }
 
 async function open(t: { teardown(task: () => Promise<unknown>): void }, user?: string): Promise<Opened> {
-  const cluster = await ClientTestCluster.start(1, { history: 10_000, historyBytes: 10_000_000 });
+  const cluster = await ClientTestCluster.start(1, { history: 10_000, historyBytes: 100_000_000 });
   const client = connect(cluster.urls, user === undefined ? {} : { user });
   t.teardown(() => client.close().then(() => cluster.close()));
   return { cluster, client };
@@ -21,6 +21,10 @@ function collect(subscription: Subscription<number>): number[] {
   subscription.on('message', (m) => seen.push(m.data));
   return seen;
 }
+
+/** The number as data that is large enough to fill an iterator. */
+const padded = (n: number): string => `${n} ${PADDING}`;
+const numberIn = (data: string): number => Number.parseInt(data, 10);
 
 const range = (n: number): number[] => Array.from({ length: n }, (_, i) => i);
 
@@ -107,7 +111,6 @@ for (const isEnded of [false, true]) {
 test('on an embedded node too, reading continues with the next message after a loop is left', async (t) => {
   const { cluster } = await open(t);
   const node = cluster.nodes[0]!;
-  // an iterator buffers 1,000 messages, then the subscription pauses
   const total = 1_500;
   await Promise.all(range(total).map((n) => node.publish('log', n)));
   const log = node.subscribe('log', { after: 'start' });
@@ -121,7 +124,7 @@ test('in a loop, `position` is that of the current message, whatever other subsc
   for (const n of range(10)) await client.publish('log', n);
   const log = client.subscribe('log', { after: 'start' });
   client.subscribe('log', { presence: true });
-  const heard = collect(client.subscribe<number>('log'));
+  const heard = collect(client.subscribe<number>('log', { after: 'start' }));
   await until('all messages', () => heard.length === 10);
   for await (const { data, position } of log) {
     t.is(log.position, position);
@@ -132,33 +135,34 @@ test('in a loop, `position` is that of the current message, whatever other subsc
 
 test('an iterator that reads late misses nothing, and does not hold up the others', async (t) => {
   const { client } = await open(t);
-  const slow = client.subscribe<number>('room');
-  const seen = collect(client.subscribe<number>('room'));
+  const slow = client.subscribe<string>('room');
+  const seen: number[] = [];
+  client.subscribe<string>('room').on('message', (m) => seen.push(numberIn(m.data)));
   await client.ready();
-  const total = 3 * CLIENT_LIMITS.backlogMax;
-  await Promise.all(range(total).map((n) => client.publish('room', n)));
+  const total = 2 * FILLING;
+  for (const n of range(total)) await client.publish('room', padded(n));
   await until('the listener has all', () => seen.length === total);
   t.deepEqual(seen, range(total));
   const read: number[] = [];
-  for await (const m of slow) if (read.push(m.data) === total) break;
+  for await (const m of slow) if (read.push(numberIn(m.data)) === total) break;
   t.deepEqual(read, range(total));
 });
 
 test('an iterator that is behind when its node dies gets each message once and in order', async (t) => {
-  const cluster = await ClientTestCluster.start(3, { history: 10_000, historyBytes: 10_000_000 });
+  const cluster = await ClientTestCluster.start(3, { history: 10_000, historyBytes: 100_000_000 });
   const dying = cluster.nodes[1]!;
   const room = cluster.channelOwnedBy(dying, 'room');
   const [reader, writer] = [connect(cluster.urls), connect(cluster.urls)];
   t.teardown(() => Promise.all([reader.close(), writer.close()]).then(() => cluster.close()));
-  const slow = reader.subscribe<number>(room);
+  const slow = reader.subscribe<string>(room);
   await reader.ready();
-  const half = 2 * CLIENT_LIMITS.backlogMax;
-  await Promise.all(range(half).map((n) => writer.publish(room, n)));
+  const half = FILLING + 20;
+  for (const n of range(half)) await writer.publish(room, padded(n));
   const read: number[] = [];
   for await (const { data } of slow) {
-    if (read.push(data) === 100) {
+    if (read.push(numberIn(data)) === 100) {
       await cluster.stop(dying, { drain: false });
-      await Promise.all(range(half).map((n) => writer.publish(room, half + n)));
+      await Promise.all(range(half).map((n) => writer.publish(room, String(half + n))));
     }
     if (read.length === 2 * half) break;
   }
@@ -170,10 +174,9 @@ test('a user who subscribes only for presence stays listed, however many message
   client.subscribe('room', { presence: true });
   await client.ready();
   // so many that the subscription pauses, because nothing reads them
-  const total = CLIENT_LIMITS.backlogMax + 10;
   const bob = connect(cluster.urls);
   t.teardown(() => bob.close());
-  await Promise.all(range(total).map((n) => bob.publish('room', n)));
+  for (const n of range(FILLING)) await bob.publish('room', padded(n));
   t.deepEqual((await bob.presence('room')).users, ['alice']);
 });
 

@@ -2,6 +2,7 @@
  * The channels that this client reads. Subscribes to them on each connection from their current positions, unsubscribes, and
  * retries if a node refused a subscription temporarily.
  */
+import { isStartWord } from '../../wire/after.js';
 import type { After, ServerMessageOf, WireMessage } from '../../wire/client.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
@@ -14,10 +15,13 @@ import { ChannelReader, forApplication } from './reader.js';
 
 export class ChannelReaders {
   nextWakeAt = NEVER;
-  readonly #options: ClientCoreOptions;
   readonly #ports: ClientPorts;
   readonly #connections: ConnectionManager;
-  readonly #restored: ExportedState | undefined;
+  readonly #restored: ReadonlyMap<string, ExportedChannel>;
+  /** The part of `#restored` whose channels this client has not read yet. */
+  readonly #untouched: Map<string, ExportedChannel>;
+  /** Where to start reading the user's own channel; undefined for the default. */
+  #ownAfter: After | undefined;
   readonly #readers = new Map<string, ChannelReader>();
 
   constructor(
@@ -26,10 +30,12 @@ export class ChannelReaders {
     connections: ConnectionManager,
     restored: ExportedState | undefined,
   ) {
-    this.#options = options;
     this.#ports = ports;
     this.#connections = connections;
-    this.#restored = restored;
+    this.#restored = new Map(Object.entries(restored?.channels ?? {}));
+    this.#untouched = new Map(this.#restored);
+    // `now` is the default, so a position in the restored state takes precedence
+    this.#ownAfter = options.after === 'now' ? undefined : options.after;
     if (options.user !== '') this.#openOwnReader(options.user);
   }
 
@@ -42,6 +48,7 @@ export class ChannelReaders {
       throw new HalodError('bad-request', `the client is already subscribed to ${channel}`);
     // the client already reads the user's own channel, so only the members may have to be added
     if (existing !== undefined && after === undefined) {
+      existing.isWanted = true;
       existing.members = members;
       if (members !== null) this.#subscribeOnAll(existing);
       return;
@@ -51,15 +58,18 @@ export class ChannelReaders {
     }
     const reader = this.#newReader(channel, after);
     reader.isOwn = existing !== undefined;
+    reader.isWanted = true;
     reader.members = members;
     this.#readers.set(channel, reader);
     this.#subscribeOnAll(reader);
   }
 
-  /** Does nothing for the user's own channel, which every connection reads. */
+  /** The user's own channel is still read afterwards, as by every connection. */
   unsubscribe(channel: string): void {
     const reader = this.#readers.get(channel);
-    if (reader === undefined || reader.isOwn) return;
+    if (reader === undefined) return;
+    reader.isWanted = false;
+    if (reader.isOwn) return;
     this.#readers.delete(channel);
     this.#unsubscribeOnAll(channel);
   }
@@ -93,25 +103,33 @@ export class ChannelReaders {
   }
 
   /** The state with which a client in another process can continue from here, without repeated messages. */
-  export(): ExportedState & { readonly channels: Record<string, ExportedChannel> } {
-    const channels: Record<string, ExportedChannel> = {};
-    for (const reader of this.#readers.values()) channels[reader.channel] = reader.export();
-    return { version: 1, channels };
+  export(): ExportedState {
+    const current = [...this.#readers].map(([channel, reader]) => [channel, reader.export()] as const);
+    return { version: 1, channels: Object.fromEntries([...this.#untouched, ...current]) };
   }
 
   // connections and tokens
 
-  /** From where to resume the user's own channel; undefined while the user is not known. */
-  get resumeOwnAfter(): After | undefined {
-    return [...this.#readers.values()].find((reader) => reader.isOwn)?.resumeAfter;
+  /** The reader of the user's own channel; undefined while the user is not known. */
+  get own(): ChannelReader | undefined {
+    return [...this.#readers.values()].find((reader) => reader.isOwn);
   }
 
-  /**
-   * Subscribes to all channels on a connection that is ready, except to the user's own. The node does that unasked, and only its
-   * answer is awaited.
-   */
+  /** Subscribes to all channels on a connection that is ready. */
   resumeOn(c: Connection, user: string): void {
-    if (user !== '') c.expectAnswer(`@${user}`, this.#openOwnReader(user));
+    const previous = this.own;
+    // after a login or logout, the previous user's channel is one like any other
+    if (previous !== undefined && previous.channel !== `@${user}`) {
+      previous.isOwn = false;
+      if (!previous.isWanted) this.#readers.delete(previous.channel);
+    }
+    if (user !== '') {
+      const own = this.#openOwnReader(user);
+      // the node subscribes to this channel unasked, but `connect` only had the right position if the client knew its user
+      c.expectAnswer(own.channel, own);
+      const isResumed = c.resumedReader === undefined ? own.resumeAfter === 'now' : c.resumedReader === own;
+      if (!isResumed || own.members !== null) this.#subscribeOn(c, own, own.resumeAfter);
+    }
     for (const reader of this.#readers.values()) {
       if (!c.channels.has(reader.channel)) this.#subscribeOn(c, reader, reader.resumeAfter);
     }
@@ -160,7 +178,7 @@ export class ChannelReaders {
     if (result === 'hole') {
       if (!reader.isHolePermanent) return this.#subscribeOn(c, reader, reader.rewindTo);
       reader.allowJump(m.publisher!);
-      this.#ports.onGap({ channel: m.channel, reason: 'lost', position: reader.position });
+      this.#ports.onGap({ channel: m.channel, reason: 'lost', position: reader.position }, reader.rewindTo);
       result = reader.check(m);
     }
     if (result !== 'new') return;
@@ -178,9 +196,13 @@ export class ChannelReaders {
     const reader = c.onAnswer(m.channel);
     if (reader !== null) {
       reader.onSubscribed(m.position);
+      this.#untouched.delete(m.channel);
+      c.channels.get(m.channel)!.lagsBehind = c === this.#connections.next && reader.position !== m.position;
       this.#ports.onSubscribed(m.channel, reader.position, m.recovered);
-      if (m.ended) this.#onChannelEnd(reader, undefined, now);
     }
+    // the end may also be reported later, in a second `subscribed`
+    const active = c.readerOf(m.channel);
+    if (m.ended && active !== null) this.#onChannelEnd(active, undefined, now);
     if (c === this.#connections.next) this.#connections.tryFinishMove(now);
   }
 
@@ -189,14 +211,25 @@ export class ChannelReaders {
     this.#connections.tryFinishMove(now);
   }
 
+  onPosition(c: Connection, m: ServerMessageOf<'position'>): void {
+    const reader = c.readerOf(m.channel);
+    if (reader === null) return;
+    reader.onPosition(m.position);
+    c.channels.get(m.channel)!.lagsBehind = false;
+  }
+
   onGap(c: Connection, m: ServerMessageOf<'gap'>): void {
     const reader = c.readerOf(m.channel);
     if (reader === null) return;
+    const before = reader.resumeAfter;
     const isCovered = (m.reason === 'size' || m.reason === 'age') && reader.covers(m.position);
+    const isRepeated = reader.lastGap === m.reason + m.position;
+    reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
-    // while two connections overlap, the other one has delivered the messages that are missing here
-    if (isCovered && this.#connections.next !== null) return;
-    this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position });
+    // if two connections overlap, the other one has delivered the messages that are missing here, or has reported this gap
+    const overlaps = this.#connections.next !== null || c.channels.get(m.channel)!.lagsBehind;
+    if (overlaps && (isCovered || isRepeated)) return;
+    this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
 
   onRefused(c: Connection, channel: string, error: ErrorBody, now: number): void {
@@ -226,19 +259,21 @@ export class ChannelReaders {
 
   /** Uses the restored state unless the application has given a position. */
   #newReader(channel: string, after: After | undefined): ChannelReader {
-    const restored = after === undefined ? this.#restored?.channels[channel] : undefined;
-    return new ChannelReader(channel, restored?.position ?? after ?? 'now', restored);
+    const restored = after === undefined ? this.#restored.get(channel) : undefined;
+    const reader = new ChannelReader(channel, restored?.position ?? after ?? 'now', restored);
+    reader.hasDefaultStart = after === undefined;
+    return reader;
   }
 
   #openOwnReader(user: string): ChannelReader {
     const channel = `@${user}`;
-    let reader = this.#readers.get(channel);
-    if (reader === undefined) {
-      // `now` is the default, so a position in the restored state takes precedence
-      const after = this.#options.after === 'now' ? undefined : this.#options.after;
-      reader = this.#newReader(channel, after);
-      this.#readers.set(channel, reader);
-    }
+    // the application may have subscribed to the channel before the client knew its user
+    const reader = this.#readers.get(channel) ?? this.#newReader(channel, undefined);
+    this.#readers.set(channel, reader);
+    const after = this.#ownAfter;
+    if (after !== undefined && !reader.isOwn && !reader.started && reader.hasDefaultStart) reader.startAt(after);
+    // a position belongs to the first user
+    if (after !== undefined && !isStartWord(after)) this.#ownAfter = undefined;
     reader.isOwn = true;
     return reader;
   }

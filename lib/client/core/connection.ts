@@ -13,6 +13,8 @@ export interface ConnectionChannel {
   reader: ChannelReader | null;
   /** How many `subscribe` and `unsubscribe` are unanswered. Until it is 0, the channel's messages are outdated and dropped. */
   unanswered: number;
+  /** It began during a move, and the old connection has delivered messages since its start. */
+  lagsBehind?: boolean;
 }
 
 export class Connection {
@@ -38,6 +40,8 @@ export class Connection {
   node = '';
   /** The URL that the node states as its own. `url` is the one that was opened. */
   nodeUrl = '';
+  /** The reader whose position was sent in `connect`, as that of the user's own channel. */
+  resumedReader: ChannelReader | undefined;
   readonly channels = new Map<string, ConnectionChannel>();
 
   constructor(id: number, url: string, relay: boolean, redirects: number, now: number) {

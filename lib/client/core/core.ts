@@ -155,7 +155,8 @@ export class ClientCore {
 
   #sendConnect(c: Connection, token: string | undefined): void {
     const { user } = this.#options;
-    const after = this.readers.resumeOwnAfter;
+    c.resumedReader = this.readers.own;
+    const after = c.resumedReader?.resumeAfter;
     this.#ports.send(c.id, {
       type: 'connect',
       ...(user === '' ? {} : { user }),
@@ -176,7 +177,7 @@ export class ClientCore {
       case 'subscribed':
         return this.readers.onSubscribed(c, m, now);
       case 'position':
-        return c.readerOf(m.channel)?.onPosition(m.position);
+        return this.readers.onPosition(c, m);
       case 'gap':
         return this.readers.onGap(c, m);
       case 'connected':

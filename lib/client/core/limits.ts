@@ -69,9 +69,7 @@ export const CLIENT_LIMITS = {
   /** A query without an answer after this time fails. */
   queryMs: 10_000,
 
-  // delivery to the application
-  /** If this many messages wait for an iterator, its subscription pauses. */
-  backlogMax: 1_024,
-  /** Once only this many wait, the subscription continues from its position. */
-  backlogLow: 256,
+  // catching up
+  /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */
+  deferredMax: 1_024,
 } as const;

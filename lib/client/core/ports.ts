@@ -52,8 +52,8 @@ export interface ClientPorts extends ConnectionPorts {
   onState(state: ClientState): void;
   /** Each message once, in the channel's order. */
   onMessage(channel: string, message: WireMessage): void;
-  /** Messages of this channel are missing before the next one. */
-  onGap(gap: ClientGap): void;
+  /** Messages of this channel are missing before the next one. `before` is the position before them. */
+  onGap(gap: ClientGap, before: After): void;
   /** A subscription is active, for the first time or again. `recovered`: no message was missed before `position`. */
   onSubscribed(channel: string, position: string, recovered: boolean): void;
   /** The channel's members have changed, or are known for the first time. */

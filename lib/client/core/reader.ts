@@ -26,6 +26,10 @@ export class ChannelReader {
   readonly channel: string;
   /** The user's own channel, to which the node subscribes the client automatically. */
   isOwn = false;
+  /** The application has subscribed to the channel. The user's own channel is read even without that. */
+  isWanted = false;
+  /** The application has not said where this subscription begins, so the client's options `state` and `after` decide. */
+  hasDefaultStart = false;
   /** When to subscribe again after a temporary refusal. */
   retryAt = NEVER;
   /** The subscription has been active, so the token allowed the channel at that time. */
@@ -36,13 +40,15 @@ export class ChannelReader {
   hasNewToken = false;
   /** The members of the channel; null if the application does not want presence. */
   members: ChannelMembers | null = null;
+  /** The last gap that a node has reported, as text. */
+  lastGap = '';
   /** Where to subscribe again after `check` has found a hole. */
   rewindTo = '';
   /** Where the application wants to start: `now`, `start` or `last-50`; '' if it gave a position. */
-  readonly #after: After;
-  readonly #vector: PositionVector;
+  #after: After = '';
+  #vector = new PositionVector();
   /** Needed because an empty channel has a position too, although its vector is empty. */
-  #isPositionKnown: boolean;
+  #isPositionKnown = false;
   readonly #publishers = new Map<string, PublisherProgress>();
   /** The latest message ids, except default ones, `<publisher>.<seq>`. */
   readonly #ids = new Set<string>();
@@ -53,11 +59,22 @@ export class ChannelReader {
 
   constructor(channel: string, after: After, restored?: ExportedChannel) {
     this.channel = channel;
+    this.startAt(after);
+    for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
+    for (const id of restored?.ids ?? []) this.#ids.add(id);
+  }
+
+  /** Sets the start, and forgets any earlier progress. */
+  startAt(after: After): void {
     this.#after = isStartWord(after) ? after : '';
     this.#vector = new PositionVector(this.#after === '' ? after : undefined);
     this.#isPositionKnown = this.#after === '';
-    for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.add(id);
+    this.#publishers.clear();
+    this.#ids.clear();
+  }
+
+  get startsNow(): boolean {
+    return this.#after === 'now';
   }
 
   get position(): string {
@@ -116,6 +133,7 @@ export class ChannelReader {
   /** Advances the position without a message. */
   onPosition(position: string): void {
     this.#vector.merge(position);
+    this.#isPositionKnown ||= this.startsNow;
   }
 
   covers(position: string): boolean {

@@ -5,7 +5,13 @@
 import { isStartWord } from '../../wire/after.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage } from '../../wire/client.js';
 import { CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '../../wire/errors.js';
-import { EMPTY_POSITION, formatStreamPosition, type Position, parsePosition } from '../../wire/position.js';
+import {
+  EMPTY_POSITION,
+  formatPosition,
+  formatStreamPosition,
+  type Position,
+  parsePosition,
+} from '../../wire/position.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { decodeAllData, encodeItems } from './json.js';
 import { closeCodeOf, type TransportConnection, type TransportContext, type TransportEvents } from './transport.js';
@@ -21,6 +27,8 @@ export abstract class HttpTransport implements TransportConnection {
   protected relay = false;
   #token: string | undefined;
   #isClosed = false;
+  /** Channels whose `subscribe` has not been answered. */
+  readonly #unanswered = new Set<string>();
   readonly #requests = new AbortController();
 
   constructor(url: string, events: TransportEvents, context: TransportContext) {
@@ -56,8 +64,9 @@ export abstract class HttpTransport implements TransportConnection {
       case 'connect':
         return void this.#closeOnError(this.#connect(message));
       case 'subscribe':
-        return this.subscribe(message.channel, message.after ?? 'now');
+        return this.#subscribe(message.channel, message.after);
       case 'unsubscribe':
+        this.#answerReplaced(message.channel);
         this.unsubscribe(message.channel);
         return this.deliverLater({ type: 'unsubscribed', channel: message.channel });
       case 'publish':
@@ -89,11 +98,24 @@ export abstract class HttpTransport implements TransportConnection {
 
   /** Delivers a message that this transport has created itself, after `send` has returned. */
   protected deliverLater(message: ServerMessage): void {
-    queueMicrotask(() => this.deliver(message));
+    queueMicrotask(() => this.#isClosed || this.events.onMessage(message));
   }
 
   protected deliver(message: ServerMessage): void {
+    if (message.type === 'subscribed' || message.type === 'error') this.#unanswered.delete(message.channel ?? '');
     if (!this.#isClosed) this.events.onMessage(message);
+  }
+
+  #subscribe(channel: string, after: After = 'now'): void {
+    this.#answerReplaced(channel);
+    this.#unanswered.add(channel);
+    this.subscribe(channel, after);
+  }
+
+  /** The core counts on an answer to each `subscribe`, even if the subscription never started. */
+  #answerReplaced(channel: string): void {
+    if (!this.#unanswered.delete(channel)) return;
+    this.deliverLater({ type: 'subscribed', channel, position: formatPosition(EMPTY_POSITION), recovered: false });
   }
 
   /** The URL of a request, with the parameters of all requests: user, token, relay and the client's age. */
@@ -197,7 +219,7 @@ export abstract class HttpTransport implements TransportConnection {
     this.deliverLater({ type: 'connected', node: '', url, user, iteration: '', pingMs, next: [], spreadMs: 0 });
     if (user === '') return;
     this.ownChannel = `@${user}`;
-    this.subscribe(this.ownChannel, message.after ?? 'now');
+    this.#subscribe(this.ownChannel, message.after);
   }
 
   #publish({ ref, messages }: ClientMessageOf<'publish'>): Promise<void> {

@@ -43,6 +43,7 @@ class PollTransport extends HttpTransport {
   }
 
   protected unsubscribe(channel: string): void {
+    this.#active.delete(channel);
     if (this.#positions.delete(channel)) this.#restart();
   }
 
@@ -83,7 +84,9 @@ class PollTransport extends HttpTransport {
         const batches = inBatches([...this.#positions.keys()]);
         // if there are too many channels for one request, poll the batches in turn, with short waits
         const waitS = batches.length === 1 ? POLL_WAIT_S : 1;
-        for (const batch of batches) await this.#poll(batch, 'position', waitS, signal);
+        // only the first answer makes a subscription active, so no poll waits until all are
+        const isStarting = this.#active.size < this.#positions.size;
+        for (const batch of batches) await this.#poll(batch, 'position', isStarting ? 0 : waitS, signal);
       }
     } catch (error) {
       if (!signal.aborted) this.fail(CLOSED_ABNORMALLY, (error as Error).message);
@@ -110,6 +113,8 @@ class PollTransport extends HttpTransport {
     this.#deliverAnswer(answer, positions, channels, from);
     for (const message of answer.presence ?? []) this.deliver(message);
     for (const channel of channels) {
+      // the core has unsubscribed meanwhile, or subscribed from another position
+      if (!this.#active.has(channel)) continue;
       const position = formatPosition(positions.get(channel)!);
       this.#positions.set(channel, position);
       this.deliver({ type: 'position', channel, position });
@@ -124,7 +129,9 @@ class PollTransport extends HttpTransport {
     from: string,
   ): void {
     for (const channel of channels) {
-      if (this.#active.has(channel)) continue;
+      // a poll that does not wait does not report the end, so a later one may be the first to do so
+      const ended = answer.ended?.includes(channel) ?? false;
+      if ((this.#active.has(channel) && !ended) || !this.#positions.has(channel)) continue;
       this.#active.add(channel);
       const hasMessage = answer.messages.some((message) => message.channel === channel);
       // the position before the channel's messages; if it has none, that of the answer, but for `start` the beginning
@@ -134,7 +141,7 @@ class PollTransport extends HttpTransport {
         channel,
         position: formatPosition(position),
         recovered: !answer.gaps?.some((gap) => gap.channel === channel),
-        ended: answer.ended?.includes(channel) ?? false,
+        ended,
       });
     }
     // every answer includes the user's own channel, but only the requests that were made for it may deliver it

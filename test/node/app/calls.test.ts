@@ -90,8 +90,8 @@ test('messages published before a subscription has its first listener are not lo
 });
 
 test('an iterator that reads too slowly pauses its subscription, and misses nothing', async (t) => {
-  const [node] = await startCluster(t, 1, { history: 10_000 });
-  const subscription = node!.subscribe('room', { after: 'start' });
+  const [node] = await startCluster(t, 1, { history: 10_000, historyBytes: 100_000_000 });
+  const subscription = node!.subscribe<[number, string]>('room', { after: 'start' });
   const iterator = subscription[Symbol.asyncIterator]();
   const first = iterator.next();
   let pauses = 0;
@@ -100,10 +100,10 @@ test('an iterator that reads too slowly pauses its subscription, and misses noth
     pauses++;
     pause.call(this);
   };
-  await Promise.all(numbers(3_000).map((i) => node!.publish('room', i)));
+  await Promise.all(numbers(3_000).map((i) => node!.publish('room', [i, 'x'.repeat(8_000)])));
   await until(() => pauses > 0, 'a pause');
-  const got = [(await first).value!.data];
-  while (got.length < 3_000) got.push((await within(iterator.next(), `message ${got.length}`)).value!.data);
+  const got = [(await first).value!.data[0]];
+  while (got.length < 3_000) got.push((await within(iterator.next(), `message ${got.length}`)).value!.data[0]);
   t.deepEqual(got, numbers(3_000));
 });
 
