@@ -78,7 +78,7 @@ export class SessionMoves {
       const session = waiting.pop();
       if (session === undefined) break;
       if (session.state !== 'open') continue;
-      const home = this.#ports.homeOf(session.homeChannel);
+      const home = this.#homeOf(session);
       if (home.self || home.id !== from) continue;
       const afterMs = Math.floor(((sent + this.#ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
@@ -109,14 +109,20 @@ export class SessionMoves {
     this.#grant(now);
   }
 
+  /** Clients without a channel are spread over the nodes by the time at which they connected. */
+  #homeOf({ homeChannel, firstConnectedAt }: Session): ReturnType<SessionMovesPorts['homeOf']> {
+    return this.#ports.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
+  }
+
   #scan(): void {
     this.#needsScan = false;
     this.#queued.clear();
     if (this.#ports.sharesAddress && !this.#ports.isLeaving()) return;
     for (const session of this.#ports.sessions()) {
       if (session.state !== 'open' || !session.movable || session.mustRelay) continue;
-      if (session.homeChannel === '') continue;
-      const home = this.#ports.homeOf(session.homeChannel);
+      // any node serves a client that only publishes equally well, so it stays until this node leaves
+      if (session.homeChannel === '' && !(session.hasPublished && this.#ports.isLeaving())) continue;
+      const home = this.#homeOf(session);
       if (session.ignoredHomeNode !== home.id) session.ignoredMoves = 0;
       if (home.self || session.ignoredMoves >= MOVE_TIMES.attemptsMax) continue;
       const waiting = this.#queued.get(home.id) ?? [];

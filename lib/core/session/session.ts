@@ -64,7 +64,8 @@ export class Session implements SessionHandle {
   /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
   ignoredMoves = 0;
   ignoredHomeNode = '';
-  /** Number of the client's `publish` messages without an answer. */
+  hasPublished = false;
+  /** Number of the client's publishes and queries without an answer. */
   #unanswered = 0;
   /** Set once the session only waits for these answers. */
   #closeWhenAnswered: (() => void) | null = null;
@@ -113,10 +114,19 @@ export class Session implements SessionHandle {
     this.onClosed(now);
   }
 
-  /** Answers the publishes that have arrived, and then closes the session. Refuses further messages meanwhile. */
+  /** Answers the publishes and queries that have arrived, and then closes the session. Refuses further messages meanwhile. */
   closeAfterAnswers(code: number, reason: string, now: number): void {
     if (this.#unanswered === 0) this.close(code, reason, now);
     else this.#closeWhenAnswered = () => this.close(code, reason, now);
+  }
+
+  /** A request of the client is being handled. Call `onAnswered` after its answer was sent. */
+  onAsked(): void {
+    this.#unanswered++;
+  }
+
+  onAnswered(): void {
+    if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
   }
 
   onClosed(now: number): void {
@@ -277,10 +287,11 @@ export class Session implements SessionHandle {
       },
       onAnswered: (results) => {
         if (this.state !== 'closed') this.send({ type: 'published', ref, results });
-        if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
+        this.onAnswered();
       },
     };
-    this.#unanswered++;
+    this.hasPublished = true;
+    this.onAsked();
     publishBatch(items, ports, now);
   }
 }

@@ -11,7 +11,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 import type { Revocation } from '../../wire/revocations.js';
 import type { Permissions } from '../access/permissions.js';
-import type { HistoryResult, NodeCore } from '../api.js';
+import type { HistoryResult, NodeCore, ResultCallback } from '../api.js';
 import type { Feeds } from '../feed/feeds.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { AppendRequest } from '../types.js';
@@ -145,7 +145,6 @@ export class Sessions {
     const isGone = (): boolean => session.state === 'closed' || session.sink.full === true;
     const mayContinue = (): boolean => !isGone() && session.sink.isInDebt !== true;
     const answer: Parameters<NodeCore['history']>[3] = (result) => {
-      this.#queryDone(session);
       if (isGone()) return;
       if (session.sink.isInDebt === true) return session.refuse(m, plainError('too-many'));
       if (!this.permissions.maySubscribe(session, channel)) return session.refuse(m, plainError('forbidden'));
@@ -162,23 +161,24 @@ export class Sessions {
       });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
-    this.#query(session, () => this.#ports.history(channel, historyPlace(m), limit, answer, now, mayContinue));
+    this.#query(session, answer, (done) =>
+      this.#ports.history(channel, historyPlace(m), limit, done, now, mayContinue),
+    );
   }
 
   queryPresence(session: Session, m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
     const { ref, channel } = m;
     const answer: Parameters<NodeCore['presence']>[1] = (result) => {
-      this.#queryDone(session);
       if (session.state === 'closed') return;
       if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
       const { members, count, anonymous } = result.value;
       session.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
     };
-    this.#query(session, () => this.presence.ask(channel, answer, now));
+    this.#query(session, answer, (done) => this.presence.ask(channel, done, now));
   }
 
   /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
-  #query(session: Session, send: () => void): void {
+  #query<T>(session: Session, answer: ResultCallback<T>, send: (done: ResultCallback<T>) => void): void {
     const open = this.#openQueries.get(session) ?? 0;
     if (open >= LIMITS.queriesPerSession) {
       throw new HalodError(
@@ -187,8 +187,12 @@ export class Sessions {
       );
     }
     this.#openQueries.set(session, open + 1);
+    session.onAsked();
     try {
-      send();
+      send((result) => {
+        answer(result);
+        this.#queryDone(session);
+      });
     } catch (error) {
       this.#queryDone(session);
       throw error;
@@ -199,6 +203,7 @@ export class Sessions {
     const open = this.#openQueries.get(session) ?? 0;
     if (open > 1) this.#openQueries.set(session, open - 1);
     else this.#openQueries.delete(session);
+    session.onAnswered();
   }
 
   requestFlush(): void {
