@@ -32,11 +32,8 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   if (usesScreen) process.stdout.write(ENTER_SCREEN);
   try {
     for (;;) {
-      if (options.json) {
-        // without the owner of each slot, which would take 33 kB per line; `halod status --json` prints it
-        const { owners: _, ...rest } = cluster;
-        printJson({ ...rest, rates: Object.fromEntries(rates) });
-      } else draw(cluster, rates, warning, usesScreen);
+      if (options.json) printJson({ ...cluster, rates: Object.fromEntries(rates) });
+      else draw(cluster, rates, warning, usesScreen);
       await pause(intervalMs, undefined, { signal: stop.signal }).catch(() => undefined);
       if (stop.signal.aborted) break;
       const answer = await askAny([options.node, ...nodeUrls], options);

@@ -17,7 +17,8 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
 }
 
 export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/client.js';
-export { ERRORS, type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
+export { EXPLAINED_ERRORS as ERRORS } from '../wire/error-meanings.js';
+export { type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
 export type { History, HistoryOptions, Presence } from '../wire/queries.js';
 export { slotOf } from '../wire/slot.js';
 export type { Client, ClientEvents } from './client.js';

@@ -17,7 +17,8 @@ import { readValue } from './values.js';
  */
 export function completeOptions(given: GivenOptions, appIdentifiesClients = false): NodeOptions {
   const complete: Record<string, unknown> = { ...DEFAULTS };
-  for (const [key, value] of Object.entries(given)) {
+  const { historyAge, ...others } = given;
+  for (const [key, value] of Object.entries(others)) {
     if (value === undefined || (value === null && DEFAULTS[key as keyof NodeOptions] === null)) continue;
     const spec = OPTIONS.find((candidate) => candidate.key === key);
     if (!spec)
@@ -28,7 +29,14 @@ export function completeOptions(given: GivenOptions, appIdentifiesClients = fals
           OPTIONS.map((known) => known.key),
         )}`,
       );
+    // '' means no secret, as for a variable that is not set. In an app's server that could leave the node open to everyone.
+    if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;
     complete[key] = checkValue(spec, value);
+  }
+  if (historyAge !== undefined) {
+    if (given.historyAgeMs !== undefined)
+      throw new OptionError('historyAge', 'historyAge: given twice, also as historyAgeMs');
+    complete['historyAgeMs'] = readValue(OPTIONS.find(({ key }) => key === 'historyAgeMs')!, historyAge, 'historyAge');
   }
   // `acks` must not exceed `copies`, so lower its default if there are fewer copies
   if (given.acks === undefined) complete['acks'] = Math.min(DEFAULTS.acks, complete['copies'] as number);

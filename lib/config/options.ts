@@ -127,9 +127,13 @@ export interface NodeOptions {
 
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
-/** The options that `createNode` takes. A single secret need not be in a list. */
-export type GivenOptions = Partial<Omit<NodeOptions, SecretOption>> & {
-  readonly [K in SecretOption]?: string | readonly string[];
+/** All options as apps may write them: a single secret need not be in a list. The package exports it as `NodeOptions`. */
+export type AllOptions = Omit<NodeOptions, SecretOption> & { readonly [K in SecretOption]: string | readonly string[] };
+
+/** The options that `createNode` takes. */
+export type GivenOptions = Partial<AllOptions> & {
+  /** Instead of `historyAgeMs`, as in `channels`: seconds, or a text such as `1h`. */
+  readonly historyAge?: number | string;
 };
 
 export const OPTIONS: readonly OptionSpec[] = [

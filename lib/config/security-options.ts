@@ -54,9 +54,9 @@ export const SECURITY_OPTIONS: readonly OptionSpec[] = [
     name: 'token-lifetime',
     placeholder: 'TIME',
     kind: duration(60 * SECOND, 365 * DAY),
-    default: DAY,
+    default: 365 * DAY,
     group: 'security',
-    help: 'tokens that are valid for longer are refused',
+    help: 'tokens that are valid for longer are refused; at the maximum, 365d, they are accepted for that long',
   }),
   option('authUrl', {
     name: 'auth-url',

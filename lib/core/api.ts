@@ -47,6 +47,8 @@ export interface NodeInfo {
   readonly id: NodeId;
   /** Rises with each start of the node. */
   readonly generation: Generation;
+  /** @deprecated The earlier name of `generation`. */
+  readonly boot: Generation;
   readonly url: string;
   readonly state: MemberState;
   /** The weight that the table uses. It is limited if it is far above the median. */

@@ -120,6 +120,7 @@ export class Directory {
       nodes: members.map(({ id, state, record }, i) => ({
         id,
         generation: record.generation,
+        boot: record.generation,
         url: record.url,
         state,
         weight: effectiveWeights.get(id) ?? record.weight,

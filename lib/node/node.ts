@@ -3,6 +3,7 @@
  * step must end before the next one begins, so the core's callbacks never call the core. The output of all steps in one turn of
  * the event loop is sent at the end of that turn.
  */
+
 import type { Duplex } from 'node:stream';
 import type { NodeOptions } from '../config/options.js';
 import type { NodeCore, NodePorts, NodeState } from '../core/api.js';
@@ -17,6 +18,7 @@ import { linkSecrets, localNode } from './core-options.js';
 import type { Embedding } from './embedding.js';
 import { type CloseOptions, whenLeft, whenServing } from './events.js';
 import { Listeners } from './http/listeners.js';
+import { sharePort } from './http/shared-port.js';
 import { type Identity, idOfKey, loadIdentity, verifySignature } from './identity.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
@@ -124,6 +126,11 @@ export class Node extends AppCalls {
   /** The history that the node found on disk when it started; null without `--data`. */
   get restored(): Restored | null {
     return this.#disk?.restored ?? null;
+  }
+
+  /** Also serves the connections to this port, which the workers of `node:cluster` can share. */
+  share(host: string, port: number): Promise<void> {
+    return sharePort(this, host, port);
   }
 
   /** Serves a connection that arrived at the port that all workers share. */

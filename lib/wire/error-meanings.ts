@@ -1,5 +1,5 @@
 /** What each error code means, for people. Tests check that the tables in REFERENCE.md and PROTOCOL.md say the same. */
-import { type ErrorCode, HalodError } from './errors.js';
+import { ERRORS, type ErrorCode, HalodError } from './errors.js';
 
 export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
   'bad-request': 'the request cannot be understood; the error text says where',
@@ -35,4 +35,16 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
 /** An error with the text above as its message. */
 export function plainError(code: ErrorCode): HalodError {
   return new HalodError(code, ERROR_MEANINGS[code]);
+}
+
+type ExplainedErrors = { readonly [C in ErrorCode]: (typeof ERRORS)[C] & { readonly means: string } };
+
+/** `ERRORS` as the package exports it. The mark lets bundlers leave it out of pages that do not use it. */
+export const EXPLAINED_ERRORS: ExplainedErrors = /* @__PURE__ */ explainErrors();
+
+function explainErrors(): ExplainedErrors {
+  const codes = Object.keys(ERRORS) as ErrorCode[];
+  return Object.fromEntries(
+    codes.map((code) => [code, { ...ERRORS[code], means: ERROR_MEANINGS[code] }]),
+  ) as ExplainedErrors;
 }

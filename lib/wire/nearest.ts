@@ -42,17 +42,36 @@ export function editDistance(a: string, b: string): number {
 }
 
 /**
- * Refuses unknown names. If a misspelt parameter were ignored, the call would not do what its author wanted.
+ * Refuses unknown names, for calls that delete or revoke: without a parameter they may act on more than their author wanted.
  * @throws HalodError `bad-request`
  */
 export function checkNames(kind: string, names: Iterable<string>, known: readonly string[]): void {
+  for (const name of names) if (!known.includes(name)) throw unknownName(kind, name, known);
+}
+
+/**
+ * Refuses only those unknown names that are one slip away from a known one. Others are ignored, because callers and proxies add
+ * their own, such as `_=123` against caches.
+ * @throws HalodError `bad-request`
+ */
+export function checkForTypos(kind: string, names: Iterable<string>, known: readonly string[]): void {
   for (const name of names) {
-    if (known.includes(name)) continue;
-    // a client may send a very long name
-    const start = name.slice(0, 50);
-    throw new HalodError(
-      'bad-request',
-      `unknown ${kind} ${JSON.stringify(start)}${suggestion(start, known)}; known are ${known.join(', ')}`,
-    );
+    if (!known.includes(name) && known.some((meant) => isTypo(name, meant))) throw unknownName(kind, name, known);
   }
+}
+
+/** Names that are one slip away from a known one, but are words of their own. */
+const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
+
+function isTypo(name: string, meant: string): boolean {
+  if (Math.abs(name.length - meant.length) > 1 || COMMON_NAMES.includes(name)) return false;
+  // every short name is near some other, such as `ts` near `as`, so there only the case may differ
+  return editDistance(name.toLowerCase(), meant.toLowerCase()) <= (meant.length < 4 ? 0 : 1);
+}
+
+function unknownName(kind: string, name: string, known: readonly string[]): HalodError {
+  // a client may send a very long name
+  const start = name.slice(0, 50);
+  const message = `unknown ${kind} ${JSON.stringify(start)}${suggestion(start, known)}; known are ${known.join(', ')}`;
+  return new HalodError('bad-request', message);
 }

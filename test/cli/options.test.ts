@@ -164,7 +164,7 @@ test('a node with an empty secret does not start, because it would be unprotecte
     const variable = environmentName(name);
     await rejects(t, resolve({}, { [variable]: '' }), new RegExp(`${variable}: the secret is empty`));
   }
-  t.throws(() => completeOptions({ apiKey: '' }), { instanceOf: OptionError, message: /empty/ });
+  t.throws(() => completeOptions({ apiKey: '' }, true), { instanceOf: OptionError, message: /empty/ });
 });
 
 test('a secret must have at least 8 bytes, or 16 if other machines can reach the node', async (t) => {

@@ -43,7 +43,7 @@ test('a missing, forged, expired or malformed token is refused', async (t) => {
       .setProtectedHeader({ alg: 'HS256' })
       .sign(new TextEncoder().encode(SECRET)),
     unsigned: new UnsecuredJWT({ sub: 'alice' }).setExpirationTime('1h').encode(),
-    'valid for years': await sign({ sub: 'alice' }, SECRET, now + 400 * DAY_S),
+    'issued over a year ago': await sign({ sub: 'alice', iat: now - 400 * DAY_S }, SECRET, now + DAY_S),
     'issued tomorrow': await sign({ sub: 'alice', iat: now + DAY_S }, SECRET, now + DAY_S + 60),
     'too long': await sign({ sub: 'alice', x: 'y'.repeat(5_000) }),
     'with claims that make no sense': await sign({ sub: 'alice', channels: { sub: [5] } }),

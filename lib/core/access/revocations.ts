@@ -36,6 +36,12 @@ const KEPT_MS_MAX = 2 * 366 * 86_400_000;
 /** A digest omits entries that expire within one or two minutes, because nodes whose clocks are ahead may have removed them. */
 const DIGEST_ROUNDING_MS = 60_000;
 
+const DAY_MS = 86_400_000;
+const YEAR_MS = 365 * DAY_MS;
+const KEPT_LONG_MAX = 1_000;
+/** In place of the id of a token. No call can name it, because it is a control character. */
+const OLD_TOKENS = '\0';
+
 export class Revocations {
   readonly #entries = new Map<string, Revocation>();
   readonly #wallNow: () => number;
@@ -75,7 +81,7 @@ export class Revocations {
     }
     const appliesUpTo = Math.max(known?.before ?? 0, before ?? now);
     const bannedUntil = until ?? known?.until ?? 0;
-    const keptMs = kind === 'disconnect' || kind === 'refresh' ? DISCONNECT_KEPT_MS : this.#tokenLifetimeMs;
+    const keptMs = this.#keptMs(kind, subject, appliesUpTo);
     const entry: Revocation = {
       kind,
       subject,
@@ -87,6 +93,25 @@ export class Revocations {
     };
     this.#entries.set(key, entry);
     return entry;
+  }
+
+  /**
+   * Where tokens may last a year, keeping every entry that long would fill the set. So beyond `KEPT_LONG_MAX` entries, new ones are
+   * kept for a day, and one entry for `OLD_TOKENS` ends the tokens that would outlast them. It reaches other nodes by the digest.
+   */
+  #keptMs(kind: RevocationKind, subject: string, before: number): number {
+    if (kind === 'disconnect' || kind === 'refresh') return DISCONNECT_KEPT_MS;
+    const isCrowded = this.#tokenLifetimeMs >= YEAR_MS && this.#entries.size >= KEPT_LONG_MAX;
+    if (!isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
+    this.add({ kind: 'token', subject: OLD_TOKENS, before });
+    return DAY_MS;
+  }
+
+  /** Whether the token may outlast a revocation that was kept for only a day. */
+  #isTooOld({ issuedAt, expiresAt }: Grants): boolean {
+    if (issuedAt === undefined || issuedAt > this.#appliesUpTo('token', OLD_TOKENS)) return false;
+    // a token without `iat` has no age, so its remaining time counts
+    return (issuedAt === 0 ? expiresAt - this.#wallNow() : this.#wallNow() - issuedAt) > DAY_MS;
   }
 
   /** Adds entries from another node, and returns those that are new here. */
@@ -115,6 +140,7 @@ export class Revocations {
         issuedAt <= this.#appliesUpTo('user', '') ||
         (tokenId !== undefined && this.#appliesUpTo('token', tokenId) >= 0));
     if (isRevoked) return new HalodError('unauthorized', 'the token was revoked');
+    if (this.#isTooOld(grants)) return new HalodError('unauthorized', 'after many revocations, tokens last only a day');
     const wasDisconnected = user !== '' && firstConnectedAt <= this.#appliesUpTo('disconnect', user);
     return wasDisconnected ? new HalodError('forbidden', 'disconnected by the application') : null;
   }

@@ -1,0 +1,16 @@
+/** A further port of a node, which the workers of `node:cluster` can share. */
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { LIMITS } from '../../wire/limits.js';
+
+interface PortUser {
+  acceptSocket(socket: Socket): void;
+  once(event: 'closed', listener: () => void): unknown;
+}
+
+/** Serves the connections to this port until the node is closed. Rejects if the port is taken. */
+export async function sharePort(node: PortUser, host: string, port: number): Promise<void> {
+  const server = createServer({ noDelay: true }, (socket) => node.acceptSocket(socket));
+  await once(server.listen({ port, host: host.replace(/^\[|\]$/g, ''), backlog: LIMITS.listenBacklog }), 'listening');
+  node.once('closed', () => server.close());
+}
