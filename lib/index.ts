@@ -1,5 +1,5 @@
 /** `import { createNode } from 'halod'`: a node inside your own server. */
-export type { GivenOptions, NodeOptions } from './config/options.js';
+export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';
 export type { RevocationResult } from './core/access/spread.js';
 export type { ClusterInfo, DrainProgress, NodeCore, NodeInfo, NodeState } from './core/api.js';
@@ -7,11 +7,12 @@ export type { Action } from './core/session/types.js';
 export type { AppPublishOptions } from './node/app/publish.js';
 export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
 export { createToken, type NewToken } from './node/auth/create-token.js';
-export type { KickOptions, RevokeOptions } from './node/auth/revoker.js';
+export type { KickOptions, RevokeOptions, RevokeResult } from './node/auth/revoker.js';
 export { type CreateNodeOptions, createNode } from './node/create-node.js';
 export type { Authenticate, Authorize, ClientIdentity, Middleware, PreparedRequest, Who } from './node/embedding.js';
 export type { CloseOptions, NodeEvents } from './node/events.js';
 export type { Node } from './node/node.js';
 export type { GapReason, PublishedResult, WireMessage } from './wire/client.js';
-export { ERRORS, type ErrorBody, type ErrorCode, HalodError } from './wire/errors.js';
+export { EXPLAINED_ERRORS as ERRORS } from './wire/error-meanings.js';
+export { type ErrorBody, type ErrorCode, HalodError } from './wire/errors.js';
 export type { History, HistoryOptions, Presence } from './wire/queries.js';

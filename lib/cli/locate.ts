@@ -1,9 +1,9 @@
 /** `halod locate`: shows which nodes own a channel and hold its copies, from the table of the node that is asked. */
+import { checkArgument } from './arguments.js';
 import { EXIT } from './failure.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, printJson, printLine } from './output.js';
-import { checkChannel } from './publish.js';
-import { call } from './request.js';
+import { call, pathOf } from './request.js';
 
 export interface LocateAnswer {
   readonly channel: string;
@@ -15,8 +15,8 @@ export interface LocateAnswer {
 }
 
 export async function runLocate(channel: string, options: CommonOptions): Promise<number> {
-  checkChannel(channel);
-  const answer = await call<LocateAnswer>(options, `/v1/locate/${encodeURIComponent(channel)}`);
+  checkArgument('channel', channel);
+  const answer = await call<LocateAnswer>(options, pathOf('locate', channel));
   if (options.json) {
     printJson(answer);
     return EXIT.done;

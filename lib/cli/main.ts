@@ -219,7 +219,7 @@ withCommonOptions(program.command('revoke'))
   .description('make tokens invalid before they expire, and end the connections that use them')
   .option('--user <USER>', 'tokens of this user that were issued until now')
   .option('--id <ID>', 'the token with this id (jti)')
-  .option('--before <TIME>', 'tokens that were issued until this time: seconds since 1970, or a date')
+  .option('--before <TIME>', 'tokens that were issued until this time: 2026-12-31T12:00Z, or seconds since 1970')
   .action(async (options: CommonOptions & { user?: string; id?: string; before?: string }) => {
     const { runRevoke } = await import('./revoke.js');
     process.exitCode = await runRevoke(options);

@@ -1,8 +1,8 @@
 /** `halod publish`: publishes one message, or each line of standard input as a message, and waits until all are stored. */
+
 import { randomUUID } from 'node:crypto';
 import { createInterface } from 'node:readline';
-import { checkMessageId } from '../core/session/grants.js';
-import { LIMITS } from '../wire/limits.js';
+import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import type { CommonOptions } from './main.js';
 import { colour, formatCount, printJson, printLine } from './output.js';
@@ -34,8 +34,8 @@ const TRIES_MAX = 5;
 const LINES_PER_BATCH = 200;
 
 export async function runPublish(channel: string, data: string, options: PublishOptions): Promise<number> {
-  checkChannel(channel);
-  if (options.id !== undefined) checkId(options.id);
+  checkArgument('channel', channel);
+  if (options.id !== undefined) checkArgument('id', options.id);
   if (data === '-') return publishLines(channel, options);
   const message = { channel, data: readData(data, options), id: options.id ?? randomUUID() };
   const published = await publishWithRetries(options.end ? { ...message, end: true } : message, options);
@@ -104,21 +104,6 @@ export function readData(text: string, options: Pick<PublishOptions, 'text'>): u
     return JSON.parse(text);
   } catch {
     return text;
-  }
-}
-
-export function checkChannel(channel: string): void {
-  if (channel === '') throw new UsageError('the channel must not be empty', 'bad-channel');
-  if (Buffer.byteLength(channel) > LIMITS.channelBytesMax)
-    throw new UsageError(`the channel is longer than ${LIMITS.channelBytesMax} bytes`, 'bad-channel');
-  if (/\p{Cc}/u.test(channel)) throw new UsageError('the channel must not contain control characters', 'bad-channel');
-}
-
-function checkId(id: string): void {
-  try {
-    checkMessageId(id);
-  } catch {
-    throw new UsageError(`--id must have 1 to ${LIMITS.messageIdBytesMax} bytes without control characters`, 'bad-id');
   }
 }
 

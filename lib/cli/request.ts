@@ -1,6 +1,8 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
+
 import { nodeUrlOf } from '../config/node-url.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
+import { targetOf } from '../wire/names.js';
 import { CommandError, UsageError } from './failure.js';
 
 export interface NodeTarget {
@@ -54,6 +56,12 @@ export function nodeUrl(text: string, flag = '--node'): string {
   } catch (error) {
     throw new UsageError(`${flag}: ${(error as Error).message}, such as http://127.0.0.1:7400`);
   }
+}
+
+/** The path and query of a call about a channel, or about one of its messages. */
+export function pathOf(name: 'history' | 'locate', channel: string, id?: string): string {
+  const { path, query } = targetOf(name, channel, id);
+  return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
 }
 
 export async function call<T>(

@@ -1,17 +1,21 @@
 /** `halod disconnect`, `halod kick` and `halod revoke`: end a user's connections or access, on all nodes of a cluster. */
-import type { RevocationResult } from '../core/access/spread.js';
+
+import { readTime } from '../config/time.js';
+import type { RevokeResult } from '../node/auth/revoker.js';
+import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import type { CommonOptions } from './main.js';
-import { formatCount, printJson, printLine } from './output.js';
-import { checkChannel } from './publish.js';
+import { escaped, formatCount, printJson, printLine } from './output.js';
 import { call } from './request.js';
 
 export function runDisconnect(user: string, options: CommonOptions): Promise<number> {
+  checkArgument('user', user);
   return postAndReport(options, '/v1/disconnect', { user }, `${user} is disconnected`);
 }
 
 export function runKick(user: string, channel: string, options: CommonOptions & { for?: string }): Promise<number> {
-  checkChannel(channel);
+  checkArgument('channel', channel);
+  checkArgument('user', user);
   const duration = options.for === undefined ? {} : { for: options.for };
   return postAndReport(options, '/v1/kick', { user, channel, ...duration }, `${user} was kicked from ${channel}`);
 }
@@ -29,19 +33,33 @@ export function runRevoke(options: RevokeOptions): Promise<number> {
   if (id === undefined && user === undefined && before === undefined) {
     throw new UsageError('say which tokens to revoke: --id, --user or --before');
   }
+  checkArgument('user', user ?? '');
+  checkEncoding('--id', id ?? '');
+  const time = before === undefined ? undefined : readBefore(before);
   const body = {
     ...(id === undefined ? {} : { id }),
     ...(user === undefined ? {} : { user }),
-    ...(before === undefined ? {} : { before: /^\d+$/.test(before) ? Number(before) : before }),
+    ...(time === undefined ? {} : { before: time }),
   };
-  return postAndReport(options, '/v1/revoke', body, 'the tokens are revoked');
+  const tokens = time === undefined ? 'the tokens' : `tokens issued until ${time}`;
+  return postAndReport(options, '/v1/revoke', body, `${tokens} are revoked`);
+}
+
+/** Read here and sent in ISO 8601, because older nodes guess what other forms mean. */
+function readBefore(text: string): string {
+  try {
+    return new Date(readTime(text, '--before', Date.now())).toISOString();
+  } catch (error) {
+    throw new UsageError((error as Error).message);
+  }
 }
 
 /** `success`: the text to print, such as "alice is disconnected". */
 async function postAndReport(options: CommonOptions, path: string, body: object, success: string): Promise<number> {
-  const { nodes, missing } = await call<RevocationResult>(options, path, body);
-  if (options.json) printJson({ nodes, missing });
-  else printLine(`${success} on ${formatCount(nodes)} ${nodes === 1 ? 'node' : 'nodes'}`);
+  const result = await call<RevokeResult>(options, path, body);
+  const { nodes, missing } = result;
+  if (options.json) printJson(result);
+  else printLine(`${escaped(success)} on ${formatCount(nodes)} ${nodes === 1 ? 'node' : 'nodes'}`);
   if (missing === 0) return EXIT.done;
   throw new CommandError(
     'unconfirmed',

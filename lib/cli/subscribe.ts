@@ -1,12 +1,13 @@
 /** `halod subscribe`: prints messages as they arrive, across reconnects to any node, until Ctrl-C or --count. */
+
 import { connect } from '../client/index.js';
 import { isStartWord } from '../wire/after.js';
 import { HalodError } from '../wire/errors.js';
 import { parsePosition } from '../wire/position.js';
+import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, note, printJson, printLine } from './output.js';
-import { checkChannel } from './publish.js';
 import { nodeUrl } from './request.js';
 
 interface SubscribeOptions extends CommonOptions {
@@ -29,7 +30,8 @@ interface PrintedMessage {
 }
 
 export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<number> {
-  for (const channel of channels) checkChannel(channel);
+  for (const channel of channels) checkArgument('channel', channel);
+  checkArgument('user', options.user ?? '');
   checkAfter(options.after);
   const client = connect([nodeUrl(options.node)], credentials(options));
   let messagesLeft = options.count ?? Number.POSITIVE_INFINITY;

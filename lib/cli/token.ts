@@ -2,7 +2,7 @@
 import { decodeJwt } from 'jose';
 import { DEFAULTS } from '../config/options.js';
 import { createToken } from '../node/auth/create-token.js';
-import { LIMITS } from '../wire/limits.js';
+import { checkArgument } from './arguments.js';
 import { readDurationMs } from './duration.js';
 import { EXIT, UsageError } from './failure.js';
 import { note, printJson, printLine } from './output.js';
@@ -25,19 +25,18 @@ interface TokenOptions {
 
 export async function runToken(options: TokenOptions): Promise<number> {
   const { user } = options;
-  if (user === '' || Buffer.byteLength(user) > LIMITS.userBytesMax || /\p{Cc}/u.test(user)) {
-    throw new UsageError(`--user must be 1 to ${LIMITS.userBytesMax} bytes without control characters`);
-  }
+  if (user === '') throw new UsageError('--user must not be empty');
+  checkArgument('user', user);
   const secret = await readSecret(options);
   const validMs = readDurationMs('--expires', options.expires);
   if (validMs > DEFAULTS.tokenLifetimeMs) {
-    note(`nodes accept this token only if their --token-lifetime is at least ${options.expires}`);
+    note('nodes accept a token for one year at most, so this one expires then');
   }
   const restricted = options.sub.length + options.pub.length > 0;
   const token = await createToken({
     user,
     secret,
-    expires: validMs / 1_000,
+    expires: Math.min(validMs, DEFAULTS.tokenLifetimeMs) / 1_000,
     ...(restricted ? { channels: { sub: options.sub, pub: options.pub } } : {}),
     ...(options.tokenAudience ? { audience: options.tokenAudience.split(',')[0]!.trim() } : {}),
     ...(options.tokenIssuer ? { issuer: options.tokenIssuer } : {}),

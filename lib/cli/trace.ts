@@ -2,13 +2,15 @@
  * `halod trace`: follows one message of a channel through the cluster. It reads the channel at every node and shows how
  * long each node took to deliver the message, measured only with the clock of this process.
  */
+
 import { type Client, connect } from '../client/index.js';
+import { checkArgument } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
 import type { LocateAnswer } from './locate.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, formatTable, note, printJson, printLine } from './output.js';
-import { checkChannel, readData, type StoredMessage } from './publish.js';
-import { call, getCluster, nodeUrl } from './request.js';
+import { readData, type StoredMessage } from './publish.js';
+import { call, getCluster, nodeUrl, pathOf } from './request.js';
 import { isLive } from './status.js';
 
 /** A node that has not delivered the message after this time is shown as "not delivered". */
@@ -24,8 +26,8 @@ interface Reader {
 }
 
 export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<number> {
-  checkChannel(channel);
-  const location = await call<LocateAnswer>(options, `/v1/locate/${encodeURIComponent(channel)}`);
+  checkArgument('channel', channel);
+  const location = await call<LocateAnswer>(options, pathOf('locate', channel));
   let onArrival = (_id: string): void => {};
   const readers = await openReaders(location, options, (id) => onArrival(id));
   try {

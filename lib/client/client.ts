@@ -5,7 +5,8 @@ import { gapError, warnUnheard } from '../wire/backlog.js';
 import type { After, PublishedResult, WireMessage } from '../wire/client.js';
 import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
-import { checkChannel, checkId, checkState, encodeData } from '../wire/payload.js';
+import { checkChannel, checkId, checkUser } from '../wire/names.js';
+import { checkState, encodeData } from '../wire/payload.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
@@ -69,7 +70,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         ...options,
         urls: checkUrls(urls),
         // a token already names the user
-        user: tokenSource === 'none' ? user : '',
+        user: tokenSource === 'none' ? checkUser(user) : '',
         token: tokenSource,
       },
       {

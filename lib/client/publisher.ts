@@ -6,7 +6,8 @@
 import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
-import { checkChannel, checkId, encodeData } from '../wire/payload.js';
+import { checkChannel, checkId } from '../wire/names.js';
+import { encodeData } from '../wire/payload.js';
 import { slotOf } from '../wire/slot.js';
 import { backoffMs } from './core/backoff.js';
 import { CLIENT_LIMITS } from './core/limits.js';

@@ -2,15 +2,18 @@
  * Frames between clients and nodes as MessagePack: the same objects as in JSON, but data may also be bytes. Bytes from a
  * client are scanned (msgpack-scan.ts) before the decoder sees them.
  */
+
 import { Packr, Unpackr } from 'msgpackr';
-import type { Data, ServerMessage } from './client.js';
+import type { ServerMessage } from './client.js';
 import { checkMessageCount, HistoryMessage, type MessageHandler, readMessage, wireMessageOf } from './codec-client.js';
 import type { Entry } from './entry.js';
 import { HalodError } from './errors.js';
 import { LIMITS } from './limits.js';
 import { scanMsgpack } from './msgpack-scan.js';
+import { dataOf, fromMsgpack, msgpackOfJson, toMsgpack } from './msgpack-values.js';
 
-const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, int64AsType: 'number' });
+// as Maps, because msgpackr renames the key `__proto__` in objects
+const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'bigint' });
 // by default msgpackr calls the `toJSON` of each object, but in a client's data that field may not be a function
 const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: false });
 
@@ -23,49 +26,40 @@ export function readMsgpackFrame(bytes: Uint8Array, handler: MessageHandler): vo
 }
 
 function decodeValue(bytes: Uint8Array): unknown {
-  scanMsgpack(bytes);
+  scanMsgpack(bytes, LIMITS.msgpackElementsMax, true);
   try {
-    return unpackr.unpack(bytes);
+    return fromMsgpack(unpackr.unpack(bytes));
   } catch (error) {
     throw new HalodError('bad-request', `invalid MessagePack: ${(error as Error).message.slice(0, 200)}`);
   }
 }
 
-/** Bytes stay bytes, copied so that history does not keep the frame alive; any other value becomes JSON text. */
-function dataOf(value: unknown): Data {
-  if (value instanceof Uint8Array) return new Uint8Array(value);
-  const json = JSON.stringify(value, refuseBytes);
-  if (json === undefined) throw new HalodError('bad-request', 'data is missing');
-  if (json.length > LIMITS.dataBytesMax) {
-    throw new HalodError('too-large', `data is larger than ${LIMITS.dataBytesMax} bytes`);
-  }
-  return json;
-}
-
-function refuseBytes(this: unknown, key: string, value: unknown): unknown {
-  // by the time a replacer gets its value, a Buffer has been turned into an object by its own toJSON
-  if ((this as Record<string, unknown>)[key] instanceof Uint8Array) {
-    throw new HalodError('bad-request', 'data may be bytes, but its lists and objects must not contain bytes');
-  }
-  return value;
-}
-
 export function entryMsgpack(entry: Entry): Uint8Array {
-  return packr.pack({ type: 'message', ...wireMessageOf(entry) });
+  return packr.pack(messageOf(entry).set('type', 'message'));
 }
 
 export function serverMsgpack(message: ServerMessage): Uint8Array {
-  if (message.type !== 'history') return packr.pack(message);
-  const messages = message.messages.map((m) => (m instanceof HistoryMessage ? wireMessageOf(m.entry) : m));
-  return packr.pack({ ...message, messages });
+  if (message.type !== 'history') return packr.pack(toMsgpack(message));
+  const { ref, position, gap } = message;
+  const messages = message.messages.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry) : toMsgpack(m)));
+  return packr.pack({ type: 'history', ref: toMsgpack(ref), messages, position, gap });
+}
+
+/** If MessagePack cannot hold the data exactly, the message also has its JSON text, as `json`. */
+function messageOf(entry: Entry): Map<string, unknown> {
+  const { data } = entry;
+  if (typeof data !== 'string') return toMsgpack(wireMessageOf(entry)) as Map<string, unknown>;
+  const { value, isExact } = msgpackOfJson(data);
+  const message = (toMsgpack(wireMessageOf({ ...entry, data: 'null' })) as Map<string, unknown>).set('data', value);
+  return isExact ? message : message.set('json', data);
 }
 
 /** For clients. A frame contains one message or a list of them. */
 export function readServerMsgpack(bytes: Uint8Array): ServerMessage[] {
-  const value = unpackr.unpack(bytes) as ServerMessage | ServerMessage[];
+  const value = fromMsgpack(unpackr.unpack(bytes)) as ServerMessage | ServerMessage[];
   return Array.isArray(value) ? value : [value];
 }
 
 export function clientMsgpack(message: object): Uint8Array {
-  return packr.pack(message);
+  return packr.pack(toMsgpack(message));
 }

@@ -2,9 +2,10 @@
  * Frames between clients and nodes as JSON. Reads and checks every field of messages from clients and apps, and writes the
  * answers of a node. Data is passed on as the text that came in, without being decoded. Runs in browsers too.
  */
+
 import { startWithLast } from './after.js';
 import { encodeBase64 } from './base64.js';
-import type { ClientMessage, Data, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
+import type { ClientMessage, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
 import { ANONYMOUS, type Entry, positionAfter } from './entry.js';
 import { plainError } from './error-meanings.js';
 import { type ErrorBody, HalodError } from './errors.js';
@@ -12,7 +13,9 @@ import { type DataOf, dataOfSingle, type Fields, hasLineBreaks, jsonDataOf } fro
 import { elementStarts, hasMoreValues, skipSpace } from './json-scan.js';
 import { LIMITS } from './limits.js';
 import { fieldsOfKind, jsonOfKind, kindOf } from './message-kind.js';
-import { checkNames } from './nearest.js';
+import { PUBLISHER_NAME } from './names.js';
+import { checkForTypos } from './nearest.js';
+import { checkSize } from './payload.js';
 import { readPresenceRequest } from './presence-request.js';
 
 /** Gets the messages of a frame one by one, and the errors of those that are invalid. */
@@ -48,13 +51,13 @@ export function readPublishBody(text: string): PublishCall {
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
   const start = skipSpace(text, 0);
   if (value['messages'] === undefined) {
-    return {
-      single: true,
-      // `messages` is absent here; it is in the list so that the error for a typo can suggest it
-      items: [tryItem(value, 0, () => dataOfSingle(text, start, value), [...ITEM_FIELDS, 'messages'])],
-    };
+    // a body without a channel may be a list whose name is misspelt
+    const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
+    return { single: true, items: [tryItem(value, 0, () => dataOfSingle(text, start, value), fields)] };
   }
-  checkNames('field', Object.keys(value), ['messages']);
+  // if one of these were ignored, the messages would be stored in another way than their sender wanted
+  const misplaced = ['as', 'keep', 'end'].find((name) => value[name] !== undefined);
+  if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
   const dataOf = jsonDataOf(text, start, hasLineBreaks(text));
   return { single: false, items: messages.map((item, i) => tryItem(item, i, dataOf, ITEM_FIELDS)) };
@@ -134,13 +137,13 @@ function unknownType(type: unknown): string {
   return `unknown message type ${JSON.stringify(type.slice(0, 40))}`;
 }
 
-/** Over HTTP any other field is an error. On WebSockets others are ignored, because a newer client may talk to an older node. */
+/** Over HTTP a misspelling of these is an error. On WebSockets it is ignored, because a newer client may talk to an older node. */
 const ITEM_FIELDS = ['channel', 'data', 'id', 'as', 'keep', 'end', 'encoding', 'publisher', 'seq', 'ageMs'];
 
-/** Reads a message to publish. If it is not valid, the result has an `error`. Without `fields`, unknown fields are ignored. */
+/** Reads a message to publish. If it is not valid, the result has an `error`. `fields`: to find typos. */
 function tryItem(item: unknown, index: number, dataOf: DataOf, fields?: readonly string[]): PublishItem {
   try {
-    if (fields !== undefined && isObject(item)) checkNames('field', Object.keys(item), fields);
+    if (fields !== undefined && isObject(item)) checkForTypos('field', Object.keys(item), fields);
     return readItem(item, index, dataOf);
   } catch (error) {
     if (error instanceof HalodError) return { channel: '', data: '', error };
@@ -159,7 +162,7 @@ function readItem(item: unknown, index: number, dataOf: DataOf): PublishItem {
   if (kind === 'ephemeral' && publisher !== undefined) {
     throw new HalodError('bad-request', 'a message with "keep": false has no number: leave out publisher and seq');
   }
-  if (id !== undefined && (typeof id !== 'string' || LONE_SURROGATE.test(id))) throw plainError('bad-id');
+  if (id !== undefined && typeof id !== 'string') throw plainError('bad-id');
   if (publisher !== undefined && (typeof publisher !== 'string' || !PUBLISHER_NAME.test(publisher))) {
     throw new HalodError('bad-request', 'publisher must be 8 to 32 base64url characters');
   }
@@ -172,10 +175,7 @@ function readItem(item: unknown, index: number, dataOf: DataOf): PublishItem {
   if (as !== undefined && publisher !== undefined) {
     throw new HalodError('bad-request', 'a numbered message must not have `as`: leave out `as`, or publisher and seq');
   }
-  const data = item['data'] === undefined ? 'null' : dataOf(item, index);
-  if (bytesOf(data) > LIMITS.dataBytesMax) {
-    throw new HalodError('too-large', `data is larger than ${LIMITS.dataBytesMax} bytes`);
-  }
+  const data = item['data'] === undefined ? 'null' : checkSize(dataOf(item, index));
   return {
     channel,
     data,
@@ -220,22 +220,13 @@ export function wireMessageOf(entry: Entry): WireMessage & { encoding?: never } 
   return {
     id: entry.id,
     channel: entry.channel,
-    data: typeof entry.data === 'string' ? parsedData(entry.data) : entry.data,
+    data: typeof entry.data === 'string' ? JSON.parse(entry.data) : entry.data,
     position: positionAfter(entry),
     time: entry.time,
     ...(hasUser(entry) ? { user: entry.user } : {}),
     ...(entry.seq > 0 ? { publisher: entry.publisher, seq: entry.seq } : {}),
     ...fieldsOfKind(entry.kind),
   };
-}
-
-/** If a faulty node stored invalid JSON, readers get it as a string: an error would close their connections again and again. */
-function parsedData(data: string): unknown {
-  try {
-    return JSON.parse(data);
-  } catch {
-    return data;
-  }
 }
 
 /**
@@ -289,8 +280,6 @@ function withoutBytes<T extends WireMessage>(message: T): T {
 
 /** Matches only texts that need no escapes in JSON. */
 const UNESCAPED = /^[\w@.:/~+-]*$/;
-const LONE_SURROGATE = /\p{Surrogate}/u;
-export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;
 
 export function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
@@ -322,10 +311,10 @@ function refOf(value: Fields): number {
   return ref;
 }
 
+/** The core checks the name itself. */
 function channelOf(value: Fields): string {
   const { channel } = value;
   if (typeof channel !== 'string') throw new HalodError('bad-channel', 'channel must be a string');
-  if (LONE_SURROGATE.test(channel)) throw new HalodError('bad-channel', 'a channel must be well-formed Unicode');
   return channel;
 }
 
@@ -367,10 +356,4 @@ function parseJson(text: string): unknown {
   } catch (error) {
     throw new HalodError('bad-json', `invalid JSON: ${(error as Error).message.slice(0, 200)}`);
   }
-}
-
-/** Size of the data in bytes. If a text is too short to exceed the limit, its number of characters is enough. */
-function bytesOf(data: Data): number {
-  if (typeof data !== 'string') return data.length;
-  return data.length * 3 <= LIMITS.dataBytesMax ? data.length : new TextEncoder().encode(data).length;
 }

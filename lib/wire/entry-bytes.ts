@@ -11,7 +11,7 @@
  */
 import { type BufferWithSlices, malformed } from './bytes.js';
 import type { Data } from './client.js';
-import type { Entry, NewMessage } from './entry.js';
+import { type Entry, type NewMessage, withoutData } from './entry.js';
 import {
   DATA_IS_ASCII,
   DATA_IS_BYTES,
@@ -29,6 +29,8 @@ import {
   STAMP_AT,
 } from './entry-head.js';
 import type { LogId, Slot } from './ids.js';
+import { endOfData } from './json-bytes.js';
+import { isDataText } from './json-check.js';
 import { LIMITS } from './limits.js';
 import { MESSAGE_KINDS, type MessageKind } from './message-kind.js';
 import { readStamp, readUint32, writeStamp, writeUint32 } from './numbers.js';
@@ -308,7 +310,14 @@ export class EntryReader {
     const kind = this.isErased ? 'erased' : this.kind;
     const id = explicitId === '' ? `${publisher}.${seq}` : explicitId;
     const entry = { logId: log, s, channel, id, user, publisher, seq, time, data, others };
-    return kind === undefined ? entry : { ...entry, kind };
+    const withKind = kind === undefined ? entry : { ...entry, kind };
+    return this.#isValid(data) ? withKind : withoutData(withKind);
+  }
+
+  /** Checked on the way out and not on arrival, so that copies and files keep the entry as it was stored. */
+  #isValid(data: Data): boolean {
+    if (typeof data !== 'string') return true;
+    return endOfData(this.#buffer, this.#dataAt) === this.#start + this.length || isDataText(data);
   }
 
   #name(at: number): string {

@@ -82,6 +82,15 @@ export function deletionsIn(entries: readonly Entry[]): { deleted?: ListedDeleti
   return deleted.length === 0 ? {} : { deleted };
 }
 
+/**
+ * What readers get in place of an entry whose data no node accepts from a publisher, which an older or faulty node has stored. It
+ * looks like a deleted message, so that positions and numbers have no hole. An end still ends its channel.
+ */
+export function withoutData(entry: Entry): Entry {
+  const { kind } = entry;
+  return { ...entry, data: 'null', kind: kind === 'end' || kind === 'failure' ? kind : 'erased' };
+}
+
 export function messageIdOf(m: {
   readonly explicitId: string;
   readonly publisher: string;

@@ -118,8 +118,14 @@ export class ForwardsReader extends ByteReader implements ForwardedPublish {
     if (this.publisher === '' ? this.explicitId === '' : this.seq === 0) malformed('id');
     this.ageMs = this.uint();
     this.data = this.takeData(flags & DATA_IS_ASCII ? 'ascii' : flags & DATA_IS_BYTES ? 'bytes' : 'utf8');
-    if (typeof this.data === 'string' && !isDataText(this.data)) malformed('data');
     return true;
+  }
+
+  /** The answer to a publish with invalid data; null if it is valid. It does not cost the link, because older nodes forward some. */
+  get refusal(): AppendResult | null {
+    if (typeof this.data !== 'string' || isDataText(this.data)) return null;
+    const message = `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`;
+    return { ok: false, code: 'bad-request', message };
   }
 }
 

@@ -1,9 +1,11 @@
 /**
- * Checks data that another node sends as JSON text, because it is kept and passed on to clients unchanged. A text that is
- * not JSON would break every reader of its channel, and very deep nesting would break encoders.
+ * Checks data that is JSON text already, because it is kept and passed on to clients unchanged. A text that is not JSON would
+ * break every reader of its channel, and very deep nesting would break encoders.
  */
-import { LIMITS } from './limits.js';
+import { HalodError } from './errors.js';
+import { PUBLIC_LIMITS } from './public-limits.js';
 
+const DEPTH_MAX = PUBLIC_LIMITS.jsonDepthMax;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const OPEN_LIST = 0x5b;
@@ -18,16 +20,25 @@ export function isDataText(text: string): boolean {
   } catch {
     return false;
   }
-  if (text.includes('\n') || text.includes('\r')) return false;
-  // counting brackets is faster than `depthOf`, and usually enough
-  return countOf(text, '[') + countOf(text, '{') <= LIMITS.jsonDepthMax || depthOf(text) <= LIMITS.jsonDepthMax;
+  return !text.includes('\n') && !text.includes('\r') && !isTooDeep(text);
+}
+
+/** `text` must be valid JSON. */
+export function isTooDeep(text: string): boolean {
+  // each level takes two characters, and counting brackets is faster than `depthOf`
+  if (text.length <= 2 * DEPTH_MAX || countOf(text, '[') + countOf(text, '{') <= DEPTH_MAX) return false;
+  return depthOf(text) > DEPTH_MAX;
+}
+
+export function tooDeep(): HalodError {
+  return new HalodError('bad-request', `data is nested deeper than ${DEPTH_MAX} levels`);
 }
 
 /** Stops counting above the limit. Brackets in strings count too, so the result may be too high. */
 function countOf(text: string, bracket: string): number {
   let count = 0;
   let at = text.indexOf(bracket);
-  while (at >= 0 && count <= LIMITS.jsonDepthMax) {
+  while (at >= 0 && count <= DEPTH_MAX) {
     count++;
     at = text.indexOf(bracket, at + 1);
   }

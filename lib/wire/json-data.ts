@@ -5,7 +5,8 @@
 import { decodeBase64 } from './base64.js';
 import type { Data } from './client.js';
 import { HalodError } from './errors.js';
-import { findValue, spansInList, tooDeep } from './json-scan.js';
+import { tooDeep } from './json-check.js';
+import { findValue, spansInList } from './json-scan.js';
 import { LIMITS } from './limits.js';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -23,7 +24,7 @@ export function jsonDataOf(text: string, start: number, mayHaveLineBreaks: boole
     if (isBase64(item)) return decodeBase64(item['data']);
     spans ??= spansInList(text, start, 'messages', 'data', LIMITS.jsonDepthMax);
     const from = spans[index * 2]!;
-    if (from < 0) throw tooDeep(LIMITS.jsonDepthMax);
+    if (from < 0) throw tooDeep();
     if (from === 0) throw new HalodError('bad-request', 'data is missing');
     return inOneLine(text.slice(from, spans[index * 2 + 1]), mayHaveLineBreaks);
   };

@@ -9,8 +9,9 @@
  */
 import type { BufferWithSlices } from './bytes.js';
 import type { ClientMessageOf, PublishItem } from './client.js';
-import { PUBLISHER_NAME } from './codec-client.js';
+import { endOfData, hasNonAscii, skip, UNEXPECTED } from './json-bytes.js';
 import { LIMITS } from './limits.js';
+import { PUBLISHER_NAME } from './names.js';
 
 const OPENING = Buffer.from('{"type":"publish","ref":');
 const MESSAGES = Buffer.from(',"messages":[');
@@ -21,14 +22,9 @@ const SEQ = Buffer.from('"seq":');
 const ID = Buffer.from('"id":');
 const AGE = Buffer.from('"ageMs":');
 const NOT_KEPT = Buffer.from('"keep":false');
-const TRUE = Buffer.from('true');
-const FALSE = Buffer.from('false');
-const NULL = Buffer.from('null');
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
-const COLON = 0x3a;
-const OPEN_LIST = 0x5b;
 const BACKSLASH = 0x5c;
 const CLOSE_LIST = 0x5d;
 const OPEN_MAP = 0x7b;
@@ -36,7 +32,6 @@ const CLOSE_MAP = 0x7d;
 
 /** Numbers with this many digits or more are left to `readJsonFrame`, because they may be too large to be exact. */
 const TOO_MANY_DIGITS = 15;
-const UNEXPECTED = -1;
 
 /** Returns null if the frame has another form or is invalid. Then call `readJsonFrame`. */
 export function readPublishFrame(frame: Buffer): ClientMessageOf<'publish'> | null {
@@ -63,8 +58,6 @@ export function readPublishFrame(frame: Buffer): ClientMessageOf<'publish'> | nu
 let uint = 0;
 let text = '';
 let publisher = '';
-/** Whether the data that `endOfValue` read last has characters beyond ASCII. */
-let hasNonAscii = false;
 
 function readItem(bytes: BufferWithSlices, start: number, messages: PublishItem[]): number {
   let channel = '';
@@ -83,8 +76,7 @@ function readItem(bytes: BufferWithSlices, start: number, messages: PublishItem[
       channel = text;
     } else if (letter === 0x64) {
       const from = skip(bytes, at, DATA);
-      hasNonAscii = false;
-      at = from < 0 ? from : endOfValue(bytes, from, 0);
+      at = from < 0 ? from : endOfData(bytes, from);
       if (at < 0 || at - from > LIMITS.dataBytesMax) return UNEXPECTED;
       data = hasNonAscii ? bytes.utf8Slice(from, at) : bytes.latin1Slice(from, at);
     } else if (letter === 0x70) {
@@ -179,126 +171,4 @@ function readUint(bytes: BufferWithSlices, at: number): number {
   uint = value;
   const isLeadingZero = bytes[at] === 0x30 && i > at + 1;
   return i === at || i === at + TOO_MANY_DIGITS || isLeadingZero ? UNEXPECTED : i;
-}
-
-/** Returns the index after the `expected` bytes, or UNEXPECTED if there are others at `at`. */
-function skip(bytes: BufferWithSlices, at: number, expected: Uint8Array): number {
-  for (let i = 0; i < expected.length; i++) if (bytes[at + i] !== expected[i]) return UNEXPECTED;
-  return at + expected.length;
-}
-
-/** Accepts the grammar of JSON (RFC 8259), with spaces but no line breaks between values. */
-function endOfValue(bytes: BufferWithSlices, at: number, depth: number): number {
-  const first = bytes[at];
-  if (first === QUOTE) return endOfString(bytes, at);
-  if (first === OPEN_MAP) return endOfMap(bytes, at, depth + 1);
-  if (first === OPEN_LIST) return endOfList(bytes, at, depth + 1);
-  if (first === TRUE[0]) return skip(bytes, at, TRUE);
-  if (first === FALSE[0]) return skip(bytes, at, FALSE);
-  if (first === NULL[0]) return skip(bytes, at, NULL);
-  return endOfNumber(bytes, at);
-}
-
-function endOfMap(bytes: BufferWithSlices, start: number, depth: number): number {
-  if (depth > LIMITS.jsonDepthMax) return UNEXPECTED;
-  let at = skipSpaces(bytes, start + 1);
-  if (bytes[at] === CLOSE_MAP) return at + 1;
-  for (;;) {
-    if (bytes[at] !== QUOTE) return UNEXPECTED;
-    at = endOfString(bytes, at);
-    if (at < 0) return UNEXPECTED;
-    at = skipSpaces(bytes, at);
-    if (bytes[at] !== COLON) return UNEXPECTED;
-    at = endOfValue(bytes, skipSpaces(bytes, at + 1), depth);
-    if (at < 0) return UNEXPECTED;
-    at = skipSpaces(bytes, at);
-    const next = bytes[at++];
-    if (next === CLOSE_MAP) return at;
-    if (next !== COMMA) return UNEXPECTED;
-    at = skipSpaces(bytes, at);
-  }
-}
-
-function endOfList(bytes: BufferWithSlices, start: number, depth: number): number {
-  if (depth > LIMITS.jsonDepthMax) return UNEXPECTED;
-  let at = skipSpaces(bytes, start + 1);
-  if (bytes[at] === CLOSE_LIST) return at + 1;
-  for (;;) {
-    at = endOfValue(bytes, at, depth);
-    if (at < 0) return UNEXPECTED;
-    at = skipSpaces(bytes, at);
-    const next = bytes[at++];
-    if (next === CLOSE_LIST) return at;
-    if (next !== COMMA) return UNEXPECTED;
-    at = skipSpaces(bytes, at);
-  }
-}
-
-function skipSpaces(bytes: BufferWithSlices, start: number): number {
-  let at = start;
-  while (bytes[at] === 0x20) at++;
-  return at;
-}
-
-function endOfString(bytes: BufferWithSlices, start: number): number {
-  const { length } = bytes;
-  /** As in `readText`. */
-  let bits = 0;
-  for (let i = start + 1; i < length; i++) {
-    const byte = bytes[i]!;
-    if (byte === QUOTE) {
-      if (bits >= 0x80) hasNonAscii = true;
-      return i + 1;
-    }
-    if (byte < 0x20) return UNEXPECTED;
-    bits |= byte;
-    if (byte !== BACKSLASH) continue;
-    i = endOfEscape(bytes, i + 1);
-    if (i < 0) return UNEXPECTED;
-  }
-  return UNEXPECTED;
-}
-
-/** Returns the index of the last character of the escape sequence. */
-function endOfEscape(bytes: BufferWithSlices, at: number): number {
-  switch (bytes[at]) {
-    case QUOTE:
-    case BACKSLASH:
-    case 0x2f: // /
-    case 0x62: // b
-    case 0x66: // f
-    case 0x6e: // n
-    case 0x72: // r
-    case 0x74: // t
-      return at;
-    case 0x75: // u
-      for (let i = at + 1; i <= at + 4; i++) if (!isHex(bytes[i])) return UNEXPECTED;
-      return at + 4;
-    default:
-      return UNEXPECTED;
-  }
-}
-
-function isHex(byte: number | undefined): boolean {
-  if (byte === undefined) return false;
-  const letter = byte | 0x20;
-  return (byte >= 0x30 && byte <= 0x39) || (letter >= 0x61 && letter <= 0x66);
-}
-
-function endOfNumber(bytes: BufferWithSlices, start: number): number {
-  let at = bytes[start] === 0x2d ? start + 1 : start;
-  if (bytes[at] === 0x30) at++;
-  else at = endOfDigits(bytes, at);
-  if (at > 0 && bytes[at] === 0x2e) at = endOfDigits(bytes, at + 1);
-  if (at > 0 && (bytes[at]! | 0x20) === 0x65) {
-    const sign = bytes[at + 1];
-    at = endOfDigits(bytes, sign === 0x2b || sign === 0x2d ? at + 2 : at + 1);
-  }
-  return at;
-}
-
-function endOfDigits(bytes: BufferWithSlices, start: number): number {
-  let at = start;
-  while (bytes[at]! >= 0x30 && bytes[at]! <= 0x39) at++;
-  return at === start ? UNEXPECTED : at;
 }

@@ -2,7 +2,7 @@
  * Finds values in JSON text that JSON.parse has already accepted, so that data can be passed on as the text that came in. This
  * saves encoding it again, and numbers keep all their digits. The search takes linear time and does not recurse.
  */
-import { HalodError } from './errors.js';
+import { tooDeep } from './json-check.js';
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -47,7 +47,7 @@ export function findValue(text: string, at: number, key: string, depthMax: numbe
     const matches = isKey(text, i, keyEnd, key);
     const start = skipSpace(text, skipSpace(text, keyEnd) + 1);
     const end = endOfValue(text, start);
-    if (matches && depthOfLastValue > depthMax) throw tooDeep(depthMax);
+    if (matches && depthOfLastValue > depthMax) throw tooDeep();
     if (matches) found = { start, end };
     i = skipSpace(text, end);
     if (text.charCodeAt(i) === COMMA) i = skipSpace(text, i + 1);
@@ -125,10 +125,6 @@ export function skipSpace(text: string, at: number): number {
     if (c !== 0x20 && c !== 0x0a && c !== 0x0d && c !== 0x09) return i;
     i++;
   }
-}
-
-export function tooDeep(depthMax: number): HalodError {
-  return new HalodError('bad-request', `data is nested deeper than ${depthMax} levels`);
 }
 
 /** Set by `endOfValue`: the nesting depth of the value that it read. */

@@ -9,7 +9,6 @@ export const LIMITS = {
   ...PUBLIC_LIMITS,
 
   // names
-  userBytesMax: 200,
   publisherBytesMax: 64,
   clusterNameBytesMax: 64,
   zoneBytesMax: 64,
@@ -27,10 +26,10 @@ export const LIMITS = {
   historyMessagesDefault: 100,
   /** Requests for history or presence from one connection that other nodes have not answered. */
   queriesPerSession: 32,
-  jsonDepthMax: 32,
   /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
   jsonValuesMax: 65_536,
-  msgpackDepthMax: 16,
+  /** Above `jsonDepthMax`, so that data which is too deep costs its message and not the whole frame. */
+  msgpackDepthMax: 64,
   msgpackElementsMax: 4_096,
 
   // secrets

@@ -8,8 +8,15 @@ import { LIMITS } from './limits.js';
 /** Values still to come at each open level; the first level is the frame. All scans share it, because none is interrupted. */
 const remaining = new Uint32Array(LIMITS.msgpackDepthMax + 1);
 
-/** @throws HalodError `bad-request` or `too-large` */
-export function scanMsgpack(bytes: Uint8Array, elementsMax: number = LIMITS.msgpackElementsMax): void {
+/**
+ * `checksText`: also refuses strings that are not UTF-8, which the decoder would turn into other strings.
+ * @throws HalodError `bad-request` or `too-large`
+ */
+export function scanMsgpack(
+  bytes: Uint8Array,
+  elementsMax: number = LIMITS.msgpackElementsMax,
+  checksText = false,
+): void {
   const end = bytes.length;
   let level = 0;
   let elements = 0;
@@ -23,7 +30,8 @@ export function scanMsgpack(bytes: Uint8Array, elementsMax: number = LIMITS.msgp
     remaining[level]!--;
     if (at >= end) throw malformed('it ends too early');
     if (++elements > elementsMax) throw new HalodError('too-large', `a frame has more than ${elementsMax} values`);
-    const kind = kindOfHead(bytes[at++]!);
+    const head = bytes[at++]!;
+    const kind = kindOfHead(head);
     const { lengthBytes } = kind;
     if (at + lengthBytes > end) throw malformed('it ends too early');
     let { length } = kind;
@@ -31,6 +39,7 @@ export function scanMsgpack(bytes: Uint8Array, elementsMax: number = LIMITS.msgp
     if (kind.valuesEach === 0) {
       at += length;
       if (at > end) throw malformed('a length reaches past its end');
+      if (checksText && isString(head) && !isText(bytes, at - length, at)) throw malformed('a string is not UTF-8');
     } else if (length > 0) {
       const values = length * kind.valuesEach;
       // each value takes at least one byte
@@ -42,6 +51,24 @@ export function scanMsgpack(bytes: Uint8Array, elementsMax: number = LIMITS.msgp
     }
   }
   if (at !== end) throw malformed('bytes are left over');
+}
+
+const STRICT_UTF8 = new TextDecoder('utf-8', { fatal: true });
+
+function isString(head: number): boolean {
+  return (head >= 0xa0 && head < 0xc0) || (head >= 0xd9 && head <= 0xdb);
+}
+
+/** Most strings are short and ASCII, for which a loop is faster than a call into the runtime. */
+function isText(bytes: Uint8Array, from: number, to: number): boolean {
+  let at = from;
+  while (at < to && bytes[at]! < 0x80) at++;
+  try {
+    if (at < to) STRICT_UTF8.decode(bytes.subarray(at, to));
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 type LengthBytes = 0 | 1 | 2 | 4;

@@ -1,63 +1,68 @@
-/** Checks what an app publishes before the message gets a sequence number, so that an invalid message uses up no number. */
+/**
+ * What data may be: bytes, or one JSON value of limited size and depth. Data is checked before its message gets a sequence
+ * number, so that an invalid message uses up no number.
+ */
 import type { Data } from './client.js';
-import { type ErrorCode, HalodError } from './errors.js';
+import { HalodError } from './errors.js';
+import { isLongerThan } from './names.js';
 import { PUBLIC_LIMITS } from './public-limits.js';
 
-const encoder = new TextEncoder();
-const UNPRINTABLE = /[\p{Control}\p{Surrogate}]/u;
+/** Built-in types whose content JSON.stringify drops or garbles. Their names also work for values of another realm. */
+const NOT_JSON = /(?:Map|Set|RegExp|Error|Promise|Blob|File|DataView|Buffer|Array|Iterator|Generator)]$/;
 
-/** Returns the data as JSON text, or bytes as they are. @throws HalodError `bad-request`, `too-large` */
+/**
+ * Returns a value as JSON text. Bytes are copied, because the caller may reuse its buffer before they are sent.
+ * @throws HalodError `bad-request`, `too-large`
+ */
 export function encodeData(data: unknown): Data {
-  const bytes = bytesOf(data);
-  if (bytes !== undefined) {
-    if (bytes.length > PUBLIC_LIMITS.dataBytesMax) throw tooLarge();
-    return bytes;
-  }
+  if (typeof data === 'object' && tagOf(data).endsWith('ArrayBuffer]'))
+    return encodeData(new Uint8Array(data as ArrayBuffer));
+  if (!ArrayBuffer.isView(data)) return encodeJson(data, 'data', PUBLIC_LIMITS.dataBytesMax);
+  return checkSize(new Uint8Array(data.buffer, data.byteOffset, data.byteLength)).slice();
+}
+
+/** Returns a client's presence state as JSON text. @throws HalodError `bad-request`, `too-large` */
+export function checkState(state: unknown): string {
+  return encodeJson(state, 'a state', PUBLIC_LIMITS.userStateBytesMax);
+}
+
+/** For data that arrived as JSON text or bytes. @throws HalodError `too-large` */
+export function checkSize<D extends Data>(data: D, what = 'data', bytesMax: number = PUBLIC_LIMITS.dataBytesMax): D {
+  const isTooLarge = typeof data === 'string' ? isLongerThan(data, bytesMax) : data.length > bytesMax;
+  if (isTooLarge) throw new HalodError('too-large', `${what} is larger than ${bytesMax} bytes`);
+  return data;
+}
+
+/** `what` names the value in errors. @throws HalodError `bad-request`, `too-large` */
+export function encodeJson(value: unknown, what: string, bytesMax: number): string {
   let text: string | undefined;
   try {
-    text = JSON.stringify(data);
+    checkValue(value, what, 0);
+    text = JSON.stringify(value);
+    if (text === undefined) throw new Error(`it is ${typeof value}`);
   } catch (error) {
-    throw new HalodError('bad-request', `data is not a JSON value: ${(error as Error).message}`);
+    throw new HalodError('bad-request', `${what} cannot be sent as JSON: ${(error as Error)?.message}`);
   }
-  if (text === undefined) throw new HalodError('bad-request', 'data is not a JSON value');
-  if (isLongerThan(text, PUBLIC_LIMITS.dataBytesMax)) throw tooLarge();
-  return text;
+  return checkSize(text, what, bytesMax);
 }
 
-function bytesOf(data: unknown): Uint8Array | undefined {
-  if (data instanceof Uint8Array) return data;
-  if (data instanceof ArrayBuffer) return new Uint8Array(data);
-  return ArrayBuffer.isView(data) ? new Uint8Array(data.buffer, data.byteOffset, data.byteLength) : undefined;
-}
-
-/** Checks a client's presence state. @throws HalodError `bad-request`, `too-large` */
-export function checkState(state: object): void {
-  if (isLongerThan(String(encodeData(state)), PUBLIC_LIMITS.userStateBytesMax)) {
-    throw new HalodError('too-large', `a state must have at most ${PUBLIC_LIMITS.userStateBytesMax} bytes of JSON`);
+/** JSON.stringify turns NaN into null and a Map into {} without a word. An object with `toJSON` decides by itself what it means. */
+function checkValue(given: unknown, key: string | number, depth: number): void {
+  const { toJSON } = (given ?? 0) as { toJSON?: unknown };
+  const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, key) : given;
+  const isInvalidDate = value === null && given instanceof Date;
+  if (isInvalidDate || (typeof value === 'number' && !Number.isFinite(value))) throw new Error(`${key} is ${given}`);
+  if (typeof value !== 'object' || value === null) return;
+  if (depth === PUBLIC_LIMITS.jsonDepthMax) throw new Error(`it is nested deeper than ${depth} levels, or circular`);
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) checkValue(value[i], i, depth + 1);
+    return;
   }
+  if (NOT_JSON.test(tagOf(value))) throw new Error(`${key} is ${tagOf(value)}`);
+  for (const name of Object.keys(value)) checkValue((value as Record<string, unknown>)[name], name, depth + 1);
 }
 
-/** @throws HalodError `bad-channel` */
-export function checkChannel(channel: string): void {
-  checkName(channel, PUBLIC_LIMITS.channelBytesMax, 'bad-channel', 'a channel');
-}
-
-/** @throws HalodError `bad-id` */
-export function checkId(id: string): void {
-  checkName(id, PUBLIC_LIMITS.messageIdBytesMax, 'bad-id', 'an id');
-}
-
-function checkName(name: unknown, bytesMax: number, code: ErrorCode, what: string): void {
-  if (typeof name === 'string' && name !== '' && !UNPRINTABLE.test(name) && !isLongerThan(name, bytesMax)) return;
-  throw new HalodError(code, `${what} must be a string of 1-${bytesMax} bytes, no control characters`);
-}
-
-/** Whether the text is longer than `bytesMax` as UTF-8, in which each UTF-16 unit takes one to three bytes. */
-function isLongerThan(text: string, bytesMax: number): boolean {
-  if (text.length > bytesMax) return true;
-  return text.length * 3 > bytesMax && encoder.encode(text).length > bytesMax;
-}
-
-function tooLarge(): HalodError {
-  return new HalodError('too-large', `data is larger than ${PUBLIC_LIMITS.dataBytesMax} bytes`);
+/** Such as `[object Map]`; '' for a plain object. */
+function tagOf(value: unknown): string {
+  return value?.constructor === Object ? '' : Object.prototype.toString.call(value);
 }

@@ -5,8 +5,11 @@ const KiB = 1024;
 export const PUBLIC_LIMITS = {
   channelBytesMax: 255,
   messageIdBytesMax: 128,
+  userBytesMax: 200,
   /** Data of one message as JSON text or bytes. */
   dataBytesMax: 64 * KiB,
+  /** Lists and objects within each other, in data. */
+  jsonDepthMax: 32,
   channelsPerSession: 128,
   /** Channels in one stream or long-poll over HTTP. */
   channelsPerStream: 16,

@@ -6,7 +6,7 @@
 
 import { isLogId, isPosition, isPublisher } from './bytes.js';
 import type { Data, GapReason } from './client.js';
-import { type Entry, ephemeralEntry } from './entry.js';
+import { type Entry, ephemeralEntry, withoutData } from './entry.js';
 import { MalformedFrame } from './errors.js';
 import { fail, list, text, uint } from './fields.js';
 import type { LogId } from './ids.js';
@@ -227,7 +227,13 @@ function packEntry(e: Entry): unknown[] {
   return entry;
 }
 
+/** Invalid data costs its entry and not the link, because older nodes have accepted some. */
 function unpackEntry(fields: readonly unknown[], channel: string): Entry {
+  const entry = entryOf(fields, channel);
+  return typeof entry.data !== 'string' || isDataText(entry.data) ? entry : withoutData(entry);
+}
+
+function entryOf(fields: readonly unknown[], channel: string): Entry {
   if (fields.length === EPHEMERAL_FIELDS) {
     const [user, id] = [text(fields[0], LIMITS.userBytesMax), text(fields[1], LIMITS.messageIdBytesMax)];
     return ephemeralEntry({ channel, user, id, time: uint(fields[2]), data: data(fields[3]) }, EMPTY_POSITION);
@@ -276,7 +282,7 @@ function bytes(value: unknown): Uint8Array {
 }
 
 function data(value: unknown): Data {
-  if (typeof value === 'string') return isDataText(value) ? value : fail('data is not JSON');
+  if (typeof value === 'string') return value;
   // copied, so that a message in history does not keep a whole frame in memory
   if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
   return fail('data is neither text nor bytes');

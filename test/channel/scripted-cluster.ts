@@ -119,7 +119,7 @@ export class ScriptedCluster {
     /** history NODE: the messages that the node holds. */
     history: (node) => {
       const { entries } = this.#nodes.get(node!)!.reads.latest(CHANNEL, 100);
-      this.#say(`${node} has ${entries.map(({ data }) => data).join(' ') || 'nothing'}`);
+      this.#say(`${node} has ${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}`);
     },
     /**
      * read NODE POSITION: what a reader with this position gets. The position names logs as the transcript does. `on` continues
@@ -132,7 +132,9 @@ export class ScriptedCluster {
       const { gap, entries, isSearching } = result;
       this.position = formatPosition(result.position);
       if (gap !== null) this.#say(`a gap (${gap.reason}) up to ${this.#textOf(gap.position)}`);
-      this.#say(`${entries.map(({ data }) => data).join(' ') || 'nothing'}${isSearching ? ', and more may come' : ''}`);
+      this.#say(
+        `${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}${isSearching ? ', and more may come' : ''}`,
+      );
     },
   };
 
@@ -142,7 +144,16 @@ export class ScriptedCluster {
       this.#say(
         result.ok ? `${node} acknowledges ${data}: ${result.copies} copies` : `${node} refuses ${data}: ${result.code}`,
       );
-    const request = { channel: CHANNEL, user: '', explicitId, publisher, seq, data, firstTriedAt: this.#now, done };
+    const request = {
+      channel: CHANNEL,
+      user: '',
+      explicitId,
+      publisher,
+      seq,
+      data: `"${data}"`,
+      firstTriedAt: this.#now,
+      done,
+    };
     this.#nodes.get(node)!.channels.append(request, this.#now);
   }
 
@@ -183,7 +194,7 @@ export class ScriptedCluster {
       isTimeKnown: () => true,
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
-      deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => data).join(' ')}`),
+      deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),
       ownershipChanged: (gained) => {
@@ -330,7 +341,7 @@ function partsOf(pushed: Uint8Array, nameOf: (log: string) => string): string[] 
     const part = partAt(bytes, at);
     if (part === PART.entry) {
       const { log, s, data } = new EntryReader().read(bytes, at);
-      texts.push(`${nameOf(log)}${s} ${data}`);
+      texts.push(`${nameOf(log)}${s} ${wordOf(data)}`);
     } else if (part === PART.run) {
       // `count` entries of this range are left, and follow
       const { log, from, upto, count } = readRun(bytes, at, length);
@@ -342,4 +353,9 @@ function partsOf(pushed: Uint8Array, nameOf: (log: string) => string): string[] 
     }
   }
   return texts;
+}
+
+/** The data of a message is a word, as a JSON string. */
+function wordOf(data: unknown): string {
+  return String(data).replaceAll('"', '');
 }

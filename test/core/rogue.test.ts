@@ -68,7 +68,7 @@ for (const [what, data] of [
   ['is nested a thousand levels deep', '['.repeat(1_000) + ']'.repeat(1_000)],
   ['contains a line break', '[1,\n2]'],
 ] as const) {
-  test(`a member that forwards a publish whose data ${what} loses its link, and nothing is stored`, (t) => {
+  test(`a member that forwards a publish whose data ${what} keeps its link, and nothing is stored`, (t) => {
     const cluster = new TestCluster();
     cluster.startAll(3);
     cluster.refusals = [];
@@ -76,8 +76,8 @@ for (const [what, data] of [
     writer.add({ hops: 0, channel: 'room', user: '', explicitId: 'planted', publisher: '', seq: 0, data }, 1, 0);
     const bytes = writer.slice(0, writer.length);
     sendToAll(cluster, cluster.nodes[2]!, encodeRouting({ type: 'forwards', bytes }));
-    t.deepEqual(cluster.refusals, ['malformed bytes: data', 'malformed bytes: data']);
     cluster.run(1_000);
+    t.deepEqual(cluster.refusals, []);
     const stored = cluster.nodes.flatMap(({ core }) => [...new Inspection(core.channels).entries()]);
     t.deepEqual(stored, []);
   });

@@ -133,7 +133,7 @@ test('a channel may have the name of a property of Object.prototype', async (t) 
 for (const [method, path, init, code] of [
   ['GET', '/nothing', {}, 'not-found'],
   ['GET', '/v1', {}, 'not-found'],
-  ['GET', '/v1/history', {}, 'not-found'],
+  ['GET', '/v1/history', {}, 'bad-channel'],
   ['GET', '/v1/publish', {}, 'method-not-allowed'],
   ['DELETE', '/v1/subscribe?channel=a', {}, 'method-not-allowed'],
   ['POST', '/v1/history/a', {}, 'method-not-allowed'],

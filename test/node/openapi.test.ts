@@ -55,6 +55,10 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   ready: { path: '/readyz' },
   deleteMessage: { path: '/v1/history/room/one' },
   deleteHistory: { path: '/v1/history/room' },
+  historyByQuery: { path: '/v1/history?channel=..' },
+  deleteByQuery: { path: '/v1/history?channel=.&id=..' },
+  presenceByQuery: { path: '/v1/presence?channel=.' },
+  locateByQuery: { path: '/v1/locate?channel=.' },
   drain: { path: '/v1/drain', body: {} },
 };
 

@@ -72,7 +72,7 @@ test('a WebSocket ping is answered with its own content of up to 125 bytes', asy
   t.deepEqual(answers, ['', 'still there?', 'x'.repeat(125)]);
 });
 
-test('invalid JSON that a faulty node stored unchecked reaches a MessagePack reader as text', async (t) => {
+test('invalid JSON that a faulty node stored unchecked reaches a MessagePack reader as an erased message', async (t) => {
   const node = await startNode(t);
   const stored = new Promise((done) => {
     const request = {
@@ -91,9 +91,9 @@ test('invalid JSON that a faulty node stored unchecked reaches a MessagePack rea
   const decode = readServerMsgpack;
   const url = `${node.url}/v1/ws?channel=room&after=start`;
   const reader = await new TestSocket(t, url, ['halod.v1.msgpack'], { decode }).opened();
-  t.is((await reader.waitFor('message')).data, '{"half":');
+  t.like(await reader.waitFor('message'), { data: null, erased: true });
   reader.ws.send(packr.pack({ type: 'history', ref: 1, channel: 'room' }));
-  t.is((await reader.waitFor('history')).messages[0]!.data, '{"half":');
+  t.deepEqual((await reader.waitFor('history')).messages, []);
 });
 
 test('a frame may contain several messages', async (t) => {

@@ -1,7 +1,8 @@
 /** What a token allows, and which channel names are valid. */
 import test from 'ava';
-import { ALL_GRANTS, checkChannel, mayPublish, maySubscribe } from '../../lib/core/session/grants.js';
+import { ALL_GRANTS, mayPublish, maySubscribe } from '../../lib/core/session/grants.js';
 import type { Grants } from '../../lib/core/session/types.js';
+import { checkChannel } from '../../lib/wire/names.js';
 
 const grants = (subscribe: string[], publish: string[] = []): Grants => ({ subscribe, publish, expiresAt: Infinity });
 

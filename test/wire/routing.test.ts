@@ -112,3 +112,14 @@ test('binary data is copied, so that it does not keep the whole frame in memory'
   const message = decodeRouting(packr.unpack(frame)) as Extract<RoutingMessage, { type: 'feed-entries' }>;
   t.is((message.entries[0]!.data as Uint8Array).buffer.byteLength, 8);
 });
+
+test('an entry with invalid data from an older node is read as an erased one, and an end stays an end', (t) => {
+  const entry = ['AAAAAAAA', 1, '', 'id', '', 0, 5, `${'['.repeat(33)}${']'.repeat(33)}`, ''];
+  t.like(decodeRouting([47, 'room', 1, 0, [entry, [...entry, 2], ['', 'id', 5, '{']]]), {
+    entries: [
+      { data: 'null', kind: 'erased', s: 1 },
+      { data: 'null', kind: 'end', s: 1 },
+      { data: 'null', kind: 'erased', s: 0 },
+    ],
+  });
+});

@@ -2,9 +2,11 @@
  * The common part of SSE and long-poll, which present many HTTP requests as one connection. Each publish, history and presence
  * request is an HTTP call of its own. Subclasses receive the messages of the channels.
  */
+
 import { isStartWord } from '../../wire/after.js';
 import type { After, ClientMessage, ClientMessageOf, ServerMessage } from '../../wire/client.js';
 import { CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '../../wire/errors.js';
+import { targetOf } from '../../wire/names.js';
 import {
   EMPTY_POSITION,
   formatPosition,
@@ -229,12 +231,8 @@ export abstract class HttpTransport implements TransportConnection {
   }
 
   #query({ type, ref, channel, ...options }: ClientMessageOf<'history' | 'presence'>): Promise<void> {
-    return this.#call(
-      type,
-      ref,
-      this.urlFor(`/v1/${type}/${encodeURIComponent(channel)}`, Object.entries(options)),
-      {},
-    );
+    const { path, query } = targetOf(type, channel);
+    return this.#call(type, ref, this.urlFor(path, [...query, ...Object.entries(options)]), {});
   }
 
   async #ping(): Promise<void> {

@@ -216,6 +216,8 @@ export class Feeds {
 
   #deliver(feed: Feed, entry: Entry): void {
     if (entry.kind === 'ephemeral') return feed.deliverEphemeral(entry);
+    // an ephemeral message whose data was not valid
+    if (entry.s === 0) return;
     const hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
     if (feed.mayHaveDuplicates && this.#delivered.has(hash))
       return feed.deliverPosition(parsePosition(positionAfter(entry)));

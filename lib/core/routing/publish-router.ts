@@ -232,6 +232,11 @@ export class PublishRouter {
     const m = new ForwardsReader(bytes);
     const linkNumber = this.#linkNumberOf(from);
     while (m.next()) {
+      const { refusal } = m;
+      if (refusal !== null) {
+        if (m.kind !== 'ephemeral') this.#ports.answer(from, m.req, '', refusal, false);
+        continue;
+      }
       if (m.kind === 'ephemeral') {
         this.#routeEphemeral(m, now);
         continue;

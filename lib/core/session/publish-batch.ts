@@ -2,8 +2,9 @@
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
+import { checkChannel, checkId } from '../../wire/names.js';
 import type { AppendRequest, AppendResult } from '../types.js';
-import { checkChannel, checkMayEnd, checkMessageId, senderOf } from './grants.js';
+import { checkMayEnd, senderOf } from './grants.js';
 import type { Grants } from './types.js';
 
 export interface BatchPorts {
@@ -26,7 +27,7 @@ export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, n
       // found while decoding
       if (item.error !== undefined) throw item.error;
       checkChannel(item.channel);
-      if (item.id !== undefined) checkMessageId(item.id);
+      if (item.id !== undefined) checkId(item.id);
       if (!ports.mayPublish(item.channel)) throw plainError('forbidden');
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);

@@ -6,13 +6,13 @@ import { parseAfter, type StartWord } from '../../wire/after.js';
 import type { After, ClientMessage, PresenceRequest, PublishItem, ServerMessage } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
-import { isDataText } from '../../wire/json-check.js';
 import { LIMITS } from '../../wire/limits.js';
+import { checkChannel } from '../../wire/names.js';
+import { checkState } from '../../wire/payload.js';
 import { EMPTY_POSITION, formatPosition, type Position } from '../../wire/position.js';
 import type { SessionHandle } from '../api.js';
 import { FeedReader } from '../feed/reader.js';
 import type { Entry, Gap } from '../types.js';
-import { checkChannel, utf8Bytes } from './grants.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
 import type { Sessions } from './sessions.js';
 import type { Grants, SessionRequest, SessionSink } from './types.js';
@@ -296,18 +296,7 @@ export class Session implements SessionHandle {
   }
 }
 
-/** @throws HalodError `too-large`, `bad-request` */
+/** '' for no state. @throws HalodError `too-large`, `bad-request` */
 function stateText(state: unknown): string {
-  let text: string;
-  try {
-    text = JSON.stringify(state) ?? '';
-  } catch {
-    // the nesting is so deep that JSON.stringify overflows the stack
-    throw new HalodError('bad-request', 'a state is nested too deeply');
-  }
-  if (utf8Bytes(text) > LIMITS.userStateBytesMax) {
-    throw new HalodError('too-large', `a state must have at most ${LIMITS.userStateBytesMax} bytes of JSON`);
-  }
-  if (text !== '' && !isDataText(text)) throw new HalodError('bad-request', 'a state is nested too deeply');
-  return text;
+  return state === undefined ? '' : checkState(state);
 }

@@ -3,20 +3,20 @@ import { EventEmitter } from 'node:events';
 import type { WritableStream } from 'node:stream/web';
 import type { RevocationResult } from '../../core/access/spread.js';
 import type { NodeCore } from '../../core/api.js';
-import { checkChannel } from '../../core/session/grants.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
 import { deletionsIn, isVisible } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { checkChannel, checkId, checkUser } from '../../wire/names.js';
 import { formatPosition } from '../../wire/position.js';
 import type { History, HistoryOptions, Presence, StartOptions } from '../../wire/queries.js';
-import type { KickOptions, RevokeOptions } from '../auth/revoker.js';
+import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
 import type { NodeContext } from '../node-context.js';
-import { type AppPublishOptions, deleteMessages, publish } from './publish.js';
+import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
 import { createWritable, type WritableOptions } from './writable.js';
 
@@ -71,18 +71,20 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /** Resolves once enough nodes have stored the message (the option `acks`). @throws HalodError */
   async publish(channel: string, data: unknown, options: AppPublishOptions = {}): Promise<PublishedResult> {
+    const draft = draftOf(channel, data, options);
     await this.#ready;
-    return publish(this.context, channel, data, options);
+    return publish(this.context, draft);
   }
 
   /**
    * A stream whose chunks are messages in a channel. Closing it ends the channel: subscriptions end, and the channel accepts no
    * messages until its history is gone. If the stream is aborted, readers get the reason as an error.
-   * @throws HalodError `bad-channel`
+   * @throws HalodError `bad-channel`, `bad-request`
    */
   writable(channel: string, options: WritableOptions = {}): WritableStream<unknown> {
     checkChannel(channel);
-    return createWritable(this.context, channel, options);
+    const as = checkUser(options.as ?? '');
+    return createWritable(() => this.#ready.then(() => this.context), channel, as);
   }
 
   /** @throws HalodError */
@@ -93,6 +95,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkChannel(channel);
     if (!Number.isInteger(limit) || limit < 1)
       throw new HalodError('bad-request', 'limit must be a whole number from 1');
+    checkPlaces(afterOrBefore.after, afterOrBefore.before);
     const count = Math.min(limit, LIMITS.historyMessagesMax);
     await this.#ready;
     const { entries, position, gap } = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
@@ -102,6 +105,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   /** Deletes a message on all nodes and on disk. Readers of the channel receive `deleted`. @throws HalodError */
   async deleteMessage(channel: string, id: string): Promise<void> {
+    // an id that is null would delete all messages
+    checkId(id);
     await this.#ready;
     await deleteMessages(this.context, channel, id);
   }
@@ -126,6 +131,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   subscribe<D = unknown>(channel: string, { last, after = 'now' }: StartOptions = {}): AppSubscription<D> {
     checkChannel(channel);
     const start = last === undefined ? after : startWithLast(last);
+    checkPlaces(start);
     parseAfter(start);
     const subscription = new AppSubscription<D>(
       channel,
@@ -157,8 +163,14 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Makes tokens invalid on all nodes, and ends the connections that use them. */
-  async revoke(tokens: RevokeOptions): Promise<RevocationResult> {
+  async revoke(tokens: RevokeOptions): Promise<RevokeResult> {
     await this.#ready;
     return this.context.revoker.revoke(tokens);
   }
+}
+
+/** The core checks what a text says, but takes its type for granted. */
+function checkPlaces(...places: unknown[]): void {
+  if (places.every((place) => place === undefined || place === null || typeof place === 'string')) return;
+  throw new HalodError('bad-position', 'a position must be a string');
 }

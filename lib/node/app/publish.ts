@@ -1,12 +1,11 @@
 /** Publishes and deletes messages for an app. Each request is retried with the same id for up to 30 seconds. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { checkChannel, checkMessageId, checkUser } from '../../core/session/grants.js';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
-import { isPublisher } from '../../wire/bytes.js';
 import type { PublishedResult } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
+import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
 import type { NodeContext } from '../node-context.js';
 
@@ -23,52 +22,43 @@ export interface AppPublishOptions {
   readonly end?: boolean | 'error';
 }
 
-/** Messages with the same `publisher` are stored in the order of `seq`, as in the client protocol. */
-interface PublisherSequence {
-  readonly publisher?: string;
-  readonly seq?: number;
-}
-
 /** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
 export const ID_BYTES = 8;
 const RETRY_FOR_MS = 30_000;
 const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 1_000;
 
-/** @throws HalodError */
-export async function publish(
-  context: NodeContext,
-  channel: string,
-  data: unknown,
-  { id, as = '', publisher = '', seq = 0, toNode, ...kindOptions }: AppPublishOptions & PublisherSequence,
-): Promise<PublishedResult> {
+/** A checked message that does not have its random id yet. */
+export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
+
+/** Call it before waiting for anything, because the app may change its data once its call has returned. @throws HalodError */
+export function draftOf(channel: string, data: unknown, options: AppPublishOptions): Draft {
+  const { id, as = '', toNode } = options;
   checkChannel(channel);
-  if (id !== undefined) checkMessageId(id);
+  if (id !== undefined) checkId(id);
   const user = checkUser(as);
-  const encoded = encodeData(data);
-  const kind = kindOf(kindOptions);
+  const kind = kindOf(options);
   // nodes send `toNode` to each other in the field `publisher`, so it must be valid there
-  if (toNode !== undefined && (kind !== 'ephemeral' || !isPublisher(toNode))) {
+  if (toNode !== undefined && (kind !== 'ephemeral' || typeof toNode !== 'string' || !PUBLISHER_NAME.test(toNode))) {
     throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
   }
-  // stays empty if there is a publisher but no id: the message id is then `<publisher>.<seq>`
-  const explicitId = id ?? (publisher === '' ? context.random.name(ID_BYTES) : '');
-  return store(context, { channel, user, explicitId, publisher, seq, data: encoded, kind, toNode: toNode as NodeId });
+  const encoded = encodeData(data);
+  return { channel, user, explicitId: id ?? '', publisher: '', seq: 0, data: encoded, kind, toNode: toNode as NodeId };
+}
+
+/** A message without an id gets a random one, or `<publisher>.<seq>` if it is numbered. @throws HalodError */
+export function publish(context: NodeContext, draft: Draft): Promise<PublishedResult> {
+  const hasId = draft.explicitId !== '' || draft.publisher !== '';
+  return store(context, hasId ? draft : { ...draft, explicitId: context.random.name(ID_BYTES) });
 }
 
 /** Deletes the message with this id or, if `id` is null, all messages so far. @throws HalodError */
 export function deleteMessages(context: NodeContext, channel: string, id: string | null): Promise<PublishedResult> {
-  checkChannel(channel);
-  if (id !== null) checkMessageId(id);
-  const explicitId = context.random.name(ID_BYTES);
-  const data = JSON.stringify(id);
-  return store(context, { channel, user: '', explicitId, publisher: '', seq: 0, data, kind: 'deletion' });
+  if (id !== null) checkId(id);
+  return publish(context, { ...draftOf(channel, id, {}), kind: 'deletion' });
 }
 
-async function store(
-  context: NodeContext,
-  message: Omit<AppendRequest, 'done' | 'firstTriedAt'>,
-): Promise<PublishedResult> {
+async function store(context: NodeContext, message: Draft): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
   for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {

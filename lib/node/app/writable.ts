@@ -2,9 +2,11 @@
  * A channel as a `WritableStream`, for example for the answer of a language model or the log of a job. Each chunk is a message.
  * Chunks are numbered, so that several can be in flight and are still stored once and in order.
  */
+
 import { WritableStream, type WritableStreamDefaultController } from 'node:stream/web';
+import { LIMITS } from '../../wire/limits.js';
 import type { NodeContext } from '../node-context.js';
-import { type AppPublishOptions, publish } from './publish.js';
+import { type AppPublishOptions, type Draft, draftOf, publish } from './publish.js';
 
 export type WritableOptions = Pick<AppPublishOptions, 'as'>;
 
@@ -12,40 +14,46 @@ export type WritableOptions = Pick<AppPublishOptions, 'as'>;
 const IN_FLIGHT_MAX = 64;
 /** After a longer pause the stream continues under a new publisher name, because nodes forget publishers after idle minutes. */
 const PUBLISHER_IDLE_MAX_MS = 60_000;
+/** A reason that is too large for a message would leave the channel open. In JSON a character takes up to six bytes. */
+const REASON_CHARACTERS_MAX = Math.floor(LIMITS.dataBytesMax / 6) - 1;
 /** Number of random bytes in a publisher name. */
 const PUBLISHER_BYTES = 12;
 
+/** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
 export function createWritable(
-  context: NodeContext,
+  whenReady: () => Promise<NodeContext>,
   channel: string,
-  options: WritableOptions,
+  as: string,
 ): WritableStream<unknown> {
-  return new WritableStream(new ChannelWriter(context, channel, options));
+  return new WritableStream(new ChannelWriter(whenReady, channel, as));
 }
 
 class ChannelWriter {
-  readonly #context: NodeContext;
+  readonly #whenReady: () => Promise<NodeContext>;
   readonly #channel: string;
-  readonly #options: WritableOptions;
+  readonly #as: string;
   /** The newest chunks, oldest first. Each promise resolves once its chunk is stored. */
   readonly #chunks: Promise<unknown>[] = [];
+  #context!: NodeContext;
   #controller!: WritableStreamDefaultController;
   #publisher = '';
   #seq = 0;
   #writtenAt = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
 
-  constructor(context: NodeContext, channel: string, options: WritableOptions) {
-    this.#context = context;
+  constructor(whenReady: () => Promise<NodeContext>, channel: string, as: string) {
+    this.#whenReady = whenReady;
     this.#channel = channel;
-    this.#options = options;
+    this.#as = as;
   }
 
-  start(controller: WritableStreamDefaultController): void {
+  async start(controller: WritableStreamDefaultController): Promise<void> {
     this.#controller = controller;
+    this.#context = await this.#whenReady();
   }
 
   async write(chunk: unknown): Promise<void> {
+    const draft = this.#draftOf(chunk);
     const now = this.#context.now();
     if (now - this.#writtenAt > PUBLISHER_IDLE_MAX_MS) {
       await Promise.all(this.#chunks);
@@ -53,7 +61,7 @@ class ChannelWriter {
       this.#seq = 0;
     }
     this.#writtenAt = now;
-    const stored = this.#publish(chunk, { publisher: this.#publisher, seq: ++this.#seq });
+    const stored = publish(this.#context, { ...draft, publisher: this.#publisher, seq: ++this.#seq });
     stored.catch((error: unknown) => this.#fail(error));
     this.#chunks.push(stored);
     if (this.#chunks.length > IN_FLIGHT_MAX) await this.#chunks.shift();
@@ -61,12 +69,12 @@ class ChannelWriter {
 
   async close(): Promise<void> {
     await Promise.all(this.#chunks);
-    await this.#publish(null, { end: true });
+    await this.#end(null, true);
   }
 
   async abort(reason: unknown): Promise<void> {
     await Promise.allSettled(this.#chunks);
-    await this.#publish(reasonOf(reason), { end: 'error' });
+    await this.#end(reasonOf(reason), 'error');
   }
 
   /** Ends the channel with an error, so that readers do not wait for more. If that fails too, they keep waiting. */
@@ -77,12 +85,22 @@ class ChannelWriter {
     this.abort(error).catch(() => undefined);
   }
 
-  #publish(data: unknown, more: Parameters<typeof publish>[3]): Promise<unknown> {
-    return publish(this.#context, this.#channel, data, { ...this.#options, ...more });
+  /** An invalid chunk ends the stream before it gets a number, for which later chunks would wait in vain. */
+  #draftOf(chunk: unknown): Draft {
+    try {
+      return draftOf(this.#channel, chunk, { as: this.#as });
+    } catch (error) {
+      this.#fail(error);
+      throw error;
+    }
+  }
+
+  #end(data: unknown, end: true | 'error'): Promise<unknown> {
+    return publish(this.#context, draftOf(this.#channel, data, { as: this.#as, end }));
   }
 }
 
 function reasonOf(reason: unknown): string {
   if (reason === undefined) return 'aborted';
-  return reason instanceof Error ? reason.message : String(reason);
+  return (reason instanceof Error ? String(reason.message) : String(reason)).slice(0, REASON_CHARACTERS_MAX);
 }

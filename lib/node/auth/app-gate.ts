@@ -2,10 +2,11 @@
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Permissions } from '../../core/access/permissions.js';
 import type { ClientAccess } from '../../core/access/revocations.js';
-import { ALL_GRANTS, checkChannel, checkUser, isForApps, mayPublish, maySubscribe } from '../../core/session/grants.js';
+import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/session/grants.js';
 import type { Action, Grants } from '../../core/session/types.js';
 import type { ClientMessage } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
+import { checkChannel, checkUser } from '../../wire/names.js';
 import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
 import { type Principal, readInfo } from './tokens.js';
@@ -53,10 +54,9 @@ export class AppGate {
     try {
       if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
       const identity = await withTimeout(this.#authenticate!(request));
-      const user = checkUser(String(identity?.user ?? ''));
-      const { info } = identity ?? {};
-      const who = { user, info };
-      return { user, grants: this.#grantsOf(who, request), info: readInfo(info), keyId: '' };
+      const user = userNameOf(identity?.user ?? '');
+      const info = readInfo(identity?.info);
+      return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
     } catch (error) {
       if (error instanceof HalodError) throw error;
       this.#ports.warn(`authenticate refused a client: ${(error as Error).message}`);
@@ -144,6 +144,18 @@ export class AppGate {
     if (asked.length === 0) return null;
     return askAll(asked, (channel) => decisions.ask(action, channel));
   }
+}
+
+/**
+ * Apps name users by strings, numbers, or objects such as the ids of a database. Values that many users would share, such as
+ * `false`, `[object Object]` or a rounded number, are refused.
+ */
+function userNameOf(user: unknown): string {
+  if (typeof user === 'string') return checkUser(user);
+  const name = String(user);
+  const isIdObject = typeof user === 'object' && name !== '' && !name.startsWith('[object ');
+  if (isIdObject || typeof user === 'bigint' || Number.isSafeInteger(user)) return checkUser(name);
+  throw new Error(`user must be a string or a whole number below 2 ** 53, not ${name.slice(0, 50)}`);
 }
 
 /** One request may name a thousand channels, so it must not send the app all questions at once. */

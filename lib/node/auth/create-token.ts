@@ -1,7 +1,10 @@
 /** Creates tokens for clients, signed with a secret that the nodes accept. */
+
 import { readValue } from '../../config/values.js';
-import { checkUser } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkUser } from '../../wire/names.js';
+import { encodeJson } from '../../wire/payload.js';
 
 export interface NewToken {
   readonly user: string;
@@ -22,20 +25,23 @@ const YEAR_MS = 365 * 86_400_000;
 /** @throws HalodError `bad-request`, or OptionError for an invalid time */
 export async function createToken(token: NewToken): Promise<string> {
   const { user, secret, expires = '1h', channels, info, audience, issuer } = token;
-  if (user === '') throw new HalodError('bad-request', 'a token needs a user');
-  if (secret === '') throw new HalodError('bad-request', 'the secret is empty');
+  if (checkUser(user) === '') throw new HalodError('bad-request', 'a token needs a user');
+  // a secret that is undefined would sign with an empty key
+  if (typeof secret !== 'string' || secret === '')
+    throw new HalodError('bad-request', 'the secret is empty or not a string');
+  const infoJson = info === undefined ? '' : encodeJson(info, 'the info of the user', LIMITS.userInfoBytesMax);
   const kind = { type: 'duration', minMs: 1_000, maxMs: YEAR_MS } as const;
   const validMs = readValue({ kind }, expires, 'expires') as number;
   const { SignJWT } = await import('jose');
   const claims = {
     ...(channels === undefined ? {} : { channels }),
-    ...(info === undefined ? {} : { info }),
+    ...(info === undefined ? {} : { info: JSON.parse(infoJson) as unknown }),
     ...(audience === undefined ? {} : { aud: audience }),
     ...(issuer === undefined ? {} : { iss: issuer }),
   };
   return new SignJWT(claims)
     .setProtectedHeader({ alg: 'HS256', typ: 'JWT' })
-    .setSubject(checkUser(user))
+    .setSubject(user)
     .setIssuedAt()
     .setExpirationTime(Math.floor((Date.now() + validMs) / 1_000))
     .sign(new TextEncoder().encode(secret));

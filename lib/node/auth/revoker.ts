@@ -2,13 +2,14 @@
  * Revokes access, for HTTP calls and for the app in whose process the node runs. With `--data` a revocation is on disk
  * before the caller gets an answer, and survives a restart of the whole cluster.
  */
+import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
 import type { RevocationRequest } from '../../core/access/revocations.js';
 import type { RevocationResult } from '../../core/access/spread.js';
 import type { NodeCore } from '../../core/api.js';
-import { checkChannel, checkUser } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { checkChannel, checkName, checkUser } from '../../wire/names.js';
 import type { Revocation } from '../../wire/revocations.js';
 import { RevocationFile } from './revocation-file.js';
 
@@ -24,8 +25,16 @@ export interface KickOptions {
 export interface RevokeOptions {
   readonly id?: string;
   readonly user?: string;
-  /** Revokes tokens issued until this time: seconds since 1970 as in a token, milliseconds, or a Date. The default is now. */
+  /**
+   * Revokes tokens issued until this time: seconds since 1970 as in a token, milliseconds, a Date, or a text such as
+   * `2026-12-31T12:00Z`. The default is now.
+   */
   readonly before?: number | string | Date;
+}
+
+export interface RevokeResult extends RevocationResult {
+  /** If the call had `before`: the time that was understood, in ISO 8601. */
+  readonly before?: string;
 }
 
 export interface RevokerPorts {
@@ -39,8 +48,6 @@ export interface RevokerPorts {
 }
 
 const YEAR_MS = 365 * 86_400_000;
-/** Smaller numbers are seconds: as milliseconds they would lie before March 1973. */
-const MILLISECONDS_MIN = 100_000_000_000;
 
 export class Revoker {
   readonly #ports: RevokerPorts;
@@ -93,21 +100,21 @@ export class Revoker {
     return this.#revoke({ kind: 'kick', subject: readUser(user), channel, ...until });
   }
 
-  async revoke({ id, user, before }: RevokeOptions): Promise<RevocationResult> {
+  async revoke({ id, user, before }: RevokeOptions): Promise<RevokeResult> {
     if (id !== undefined) {
       if (user !== undefined || before !== undefined)
         throw new HalodError('bad-request', 'a token id cannot be combined with user or before');
-      if (typeof id !== 'string' || id === '' || id.length > LIMITS.revokedNameBytesMax) {
-        throw new HalodError('bad-request', `a token id must have 1 to ${LIMITS.revokedNameBytesMax} characters`);
-      }
+      checkName(id, LIMITS.revokedNameBytesMax, 'bad-request', 'a token id');
       return this.#revoke({ kind: 'token', subject: id });
     }
     if (user === undefined && before === undefined) {
       throw new HalodError('bad-request', 'say which tokens to revoke: with id, user or before');
     }
-    const time = before === undefined ? {} : { before: readTime(before) };
     const allUsers = '';
-    return this.#revoke({ kind: 'user', subject: user === undefined ? allUsers : readUser(user), ...time });
+    const subject = user === undefined ? allUsers : readUser(user);
+    if (before === undefined) return this.#revoke({ kind: 'user', subject });
+    const time = readTime(before, 'before', Date.now());
+    return { ...(await this.#revoke({ kind: 'user', subject, before: time })), before: new Date(time).toISOString() };
   }
 
   async #revoke(request: RevocationRequest): Promise<RevocationResult> {
@@ -132,16 +139,4 @@ function readDurationMs(value: number | string): number {
   } catch (error) {
     throw new HalodError('bad-request', (error as Error).message);
   }
-}
-
-function readTime(value: unknown): number {
-  const time = value instanceof Date ? value.getTime() : typeof value === 'string' ? Date.parse(value) : value;
-  const ms = typeof time === 'number' && time < MILLISECONDS_MIN ? time * 1_000 : time;
-  if (typeof ms !== 'number' || !(ms >= 0 && ms <= Date.now() + YEAR_MS)) {
-    throw new HalodError(
-      'bad-request',
-      'before must be a time: seconds or milliseconds since 1970, or a date such as 2026-12-31T12:00Z',
-    );
-  }
-  return Math.floor(ms);
 }

@@ -5,11 +5,11 @@
 import { subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import type { NodeOptions } from '../../config/options.js';
-import { checkUser } from '../../core/session/grants.js';
 import type { Grants } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
-import { isDataText } from '../../wire/json-check.js';
 import { LIMITS } from '../../wire/limits.js';
+import { checkUser } from '../../wire/names.js';
+import { encodeJson } from '../../wire/payload.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 
 export interface Principal {
@@ -48,6 +48,8 @@ const ASYMMETRIC_ALGORITHMS = [
 ];
 /** How much the clocks of the issuer and of this node may differ. */
 export const CLOCK_SKEW_MS = 5_000;
+/** The maximum of `--token-lifetime`. */
+const YEAR_MS = 365 * 86_400_000;
 /** Channel patterns that a token may have for reading, and as many for publishing. */
 const PATTERNS_MAX = 256;
 /** Cached tokens. Without the cache, each publish over HTTP would check the client's token again. */
@@ -162,7 +164,7 @@ function readClaims(
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
   if (validFrom > now + CLOCK_SKEW_MS) throw new HalodError('unauthorized', 'the token was issued in the future (iat)');
-  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS) {
+  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR_MS) {
     throw new HalodError('unauthorized', 'the token is valid for longer than --token-lifetime allows');
   }
   if (jti !== undefined && jti.length > LIMITS.revokedNameBytesMax) {
@@ -171,8 +173,12 @@ function readClaims(
       `the id of the token (jti) is longer than ${LIMITS.revokedNameBytesMax} characters`,
     );
   }
+  // revocations are kept for a year at most, so no token may outlast that
+  const expiresAt = Math.min(exp * 1_000, validFrom + YEAR_MS);
+  if (expiresAt + CLOCK_SKEW_MS < now)
+    throw new HalodError('unauthorized', 'the token was issued more than a year ago');
   // a token without `iat` counts as old, so that any revocation of its user applies to it
-  const times = { expiresAt: exp * 1_000, issuedAt: (iat ?? 0) * 1_000 };
+  const times = { expiresAt, issuedAt: (iat ?? 0) * 1_000 };
   const id = jti === undefined ? {} : { tokenId: jti };
   const info = readInfo(payload['info']);
   return {
@@ -182,16 +188,13 @@ function readClaims(
   };
 }
 
-/** Reads the claim `info`, which other users see in presence. */
+/** Returns a user's `info`, which others see in presence, as JSON; '' if there is none. @throws HalodError `unauthorized` */
 export function readInfo(claim: unknown): string {
-  const info = JSON.stringify(claim) ?? '';
-  if (Buffer.byteLength(info) > LIMITS.userInfoBytesMax || (info !== '' && !isDataText(info))) {
-    throw new HalodError(
-      'unauthorized',
-      `the info of the user has more than ${LIMITS.userInfoBytesMax} bytes of JSON, or is nested too deeply`,
-    );
+  try {
+    return claim === undefined ? '' : encodeJson(claim, 'the info of the user', LIMITS.userInfoBytesMax);
+  } catch (error) {
+    throw new HalodError('unauthorized', (error as Error).message);
   }
-  return info;
 }
 
 /**

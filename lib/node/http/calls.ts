@@ -13,6 +13,8 @@ export interface CallSpec {
   readonly path: string;
   readonly summary: string;
   readonly query?: readonly QueryName[];
+  /** `channel` in the query is required, and is not a list. */
+  readonly hasOneChannel?: true;
   readonly body?: Schema;
   /** The HTTP status of success; 200 if absent. */
   readonly status?: 202;
@@ -29,6 +31,7 @@ const ANYTHING: Schema = {};
 
 export const QUERY = {
   channel: { type: 'array', items: TEXT, description: 'what to read; repeatable' },
+  id: { ...TEXT, description: 'the id of a message' },
   after: { ...TEXT, description: 'now, start, or a position after which to resume' },
   last: { ...COUNT, description: 'begin with this many of the newest messages' },
   before: { ...TEXT, description: 'the position of a message; returns the newest messages before it' },
@@ -89,6 +92,7 @@ const NODE_ADDRESS = object({ id: TEXT, url: TEXT });
 const NODE = object({
   id: TEXT,
   generation: COUNT,
+  boot: { ...COUNT, deprecated: true, description: 'the earlier name of generation' },
   url: TEXT,
   state: TEXT,
   weight: COUNT,
@@ -104,7 +108,7 @@ const REVOKED = object({ nodes: COUNT, missing: COUNT });
 const DELETED = object({ channel: TEXT, id: { type: ['string', 'null'] }, copies: COUNT });
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
 
-export const CALLS = {
+const CALLS_BY_PATH = {
   publish: {
     method: 'POST',
     path: '/v1/publish',
@@ -231,7 +235,11 @@ export const CALLS = {
     path: '/v1/revoke',
     summary: 'make tokens invalid before they expire',
     body: object({ 'id?': TEXT, 'user?': TEXT, 'before?': { type: ['integer', 'string'] } }),
-    answer: REVOKED,
+    answer: object({
+      nodes: COUNT,
+      missing: COUNT,
+      'before?': { ...TEXT, description: 'the time that was understood' },
+    }),
     operator: true,
   },
   refresh: {
@@ -270,4 +278,23 @@ export const CALLS = {
     operator: true,
   },
 } as const satisfies Record<string, CallSpec>;
+
+/** The same call with its names in the query, because a URL cannot have `.` or `..` in its path. */
+function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
+  return {
+    ...spec,
+    path: spec.path.replace(/\/\{.*/, ''),
+    summary: `${spec.summary}; for any name, including . and ..`,
+    query: ['channel', ...more, ...(spec.query ?? [])],
+    hasOneChannel: true,
+  };
+}
+
+export const CALLS = {
+  ...CALLS_BY_PATH,
+  historyByQuery: byQuery(CALLS_BY_PATH.history),
+  deleteByQuery: byQuery({ ...CALLS_BY_PATH.deleteHistory, summary: 'delete one message or, without id, all' }, 'id'),
+  presenceByQuery: byQuery(CALLS_BY_PATH.presence),
+  locateByQuery: byQuery(CALLS_BY_PATH.locate),
+} as const;
 export type CallName = keyof typeof CALLS;

@@ -20,7 +20,8 @@ export function openApiOf(url: string): Schema {
   };
 }
 
-function operationOf(operationId: string, { path, summary, query = [], body, status, answer }: CallSpec): unknown {
+function operationOf(operationId: string, spec: CallSpec): unknown {
+  const { path, summary, query = [], hasOneChannel, body, status, answer } = spec;
   const inPath = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => ({
     name,
     in: 'path',
@@ -28,7 +29,11 @@ function operationOf(operationId: string, { path, summary, query = [], body, sta
     schema: { type: 'string' },
   }));
   const names = path.startsWith('/v1/') ? [...query, ...COMMON_QUERY] : [];
-  const inQuery = names.map((name) => ({ name, in: 'query', schema: QUERY[name] }));
+  const inQuery = names.map((name) =>
+    name === 'channel' && hasOneChannel
+      ? { name, in: 'query', required: true, schema: { type: 'string' } }
+      : { name, in: 'query', schema: QUERY[name] },
+  );
   const content =
     'media' in answer
       ? Object.fromEntries((answer['media'] as string[]).map((media) => [media, { schema: { type: 'string' } }]))

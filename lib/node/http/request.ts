@@ -1,16 +1,19 @@
 /** Reads the parts of an HTTP request: path, query, credentials, and the body up to a limit. */
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
-import { checkChannel } from '../../core/session/grants.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { checkChannel } from '../../wire/names.js';
 import type { Credentials } from '../auth/authenticator.js';
 
 /** A client that first connected earlier than this counts as one day old. */
 const AGE_MS_MAX = 86_400_000;
 const SCHEME = 'bearer ';
+const NAMES_IN_QUERY = /[?&](channel|user|id|presence)=([^&]*)/g;
+/** In a query, a percent sign that begins no escape stands for itself. */
+const BARE_PERCENT = /%(?![\da-f]{2})/gi;
 
 export interface Target {
   /** Still percent-encoded. */
@@ -27,18 +30,37 @@ export function readTarget(url: string): Target {
   const mark = relative.indexOf('?');
   const search = mark < 0 ? '' : relative.slice(mark);
   if (search.length > LIMITS.queryBytesMax) throw new HalodError('too-large', 'the query is too long');
+  // URLSearchParams turns invalid bytes into U+FFFD, which would make another name
+  if (search.includes('%'))
+    for (const [, name, value] of search.matchAll(NAMES_IN_QUERY)) decoded(value!.replace(BARE_PERCENT, '%25'), name!);
   return { path: mark < 0 ? relative : relative.slice(0, mark), query: new URLSearchParams(search), search };
 }
 
-/** The channel at the end of a path. @throws HalodError `bad-channel` */
-export function channelFrom(encoded: string): string {
-  let channel: string;
+/** The channel of a call: `rest`, the end of its path, or if that is null `channel` in its query. @throws HalodError */
+export function channelFrom(rest: string | null, query: URLSearchParams): string {
+  return validChannel(rest === null ? (single(query, 'channel') ?? '') : decoded(rest, 'channel'));
+}
+
+/** What a DELETE names, like `channelFrom`. `id` is null for the whole history. @throws HalodError */
+export function deletionFrom(rest: string | null, query: URLSearchParams): { channel: string; id: string | null } {
+  if (rest === null) return { channel: channelFrom(null, query), id: single(query, 'id') };
+  const [channel, id, ...more] = rest.split('/');
+  if (more.length > 0) throw new HalodError('bad-request', 'a channel in a path must be percent-encoded');
+  return { channel: channelFrom(channel!, query), id: id === undefined ? null : decoded(id, 'id') };
+}
+
+function single(query: URLSearchParams, name: string): string | null {
+  if (query.getAll(name).length > 1) throw new HalodError('bad-request', `this call takes only one ${name}`);
+  return query.get(name);
+}
+
+function decoded(encoded: string, name: string): string {
   try {
-    channel = decodeURIComponent(encoded);
+    return decodeURIComponent(encoded);
   } catch {
-    throw new HalodError('bad-channel', 'the channel in the path is not percent-encoded UTF-8');
+    const code = name === 'channel' ? 'bad-channel' : name === 'id' ? 'bad-id' : 'bad-request';
+    throw new HalodError(code, `the ${name} in the URL is not percent-encoded UTF-8`);
   }
-  return validChannel(channel);
 }
 
 /** All values of `channel` in the query, without duplicates. @throws HalodError `bad-channel`, `bad-request` */
@@ -140,6 +162,5 @@ function tooLarge(): HalodError {
 
 function validChannel(channel: string): string {
   checkChannel(channel);
-  if (/\p{Surrogate}/u.test(channel)) throw new HalodError('bad-channel', 'a channel must be well-formed Unicode');
   return channel;
 }

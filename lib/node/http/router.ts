@@ -7,7 +7,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
-import { checkNames } from '../../wire/nearest.js';
+import { checkForTypos, checkNames } from '../../wire/nearest.js';
 import { formatPosition } from '../../wire/position.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
@@ -28,6 +28,7 @@ import {
   channelFrom,
   channelsFrom,
   credentialsFrom,
+  deletionFrom,
   readBody,
   readTarget,
   type Target,
@@ -43,8 +44,8 @@ interface Call {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly target: Target;
-  /** What follows the path of the route: a channel and, to delete one message, its id. Both are still percent-encoded. */
-  readonly rest: string;
+  /** What follows the path of the route: a channel and, to delete one message, its id. Both are still percent-encoded. It is null if nothing can follow. */
+  readonly rest: string | null;
   /** What to charge for the call. Empty until the caller is known, and for apps. */
   quotas: readonly Quota[];
 }
@@ -82,6 +83,10 @@ export class Router {
       history: (call) => this.#history(call),
       deleteHistory: remove,
       deleteMessage: remove,
+      historyByQuery: (call) => this.#history(call),
+      deleteByQuery: remove,
+      presenceByQuery: (call) => this.#presence(call),
+      locateByQuery: (call) => this.#locate(call),
       presence: (call) => this.#presence(call),
       locate: (call) => this.#locate(call),
       user: (call) => this.#user(call),
@@ -158,18 +163,19 @@ export class Router {
       response.setHeader('allow', allowed);
       throw new HalodError('method-not-allowed', `${target.path} takes ${allowed}`);
     }
-    const { operator, path, query = [] } = route.spec;
+    const { method, operator, path, query = [] } = route.spec;
     if (operator && this.#scope === 'public') {
       throw new HalodError('not-found', `${path} is only served at the admin port of this node (--admin-port)`);
     }
     // monitoring tools may add parameters of their own to other paths, such as /metrics
-    if (path.startsWith('/v1/')) checkNames('query parameter', target.query.keys(), [...query, ...COMMON_QUERY]);
+    const check = method === 'DELETE' ? checkNames : checkForTypos;
+    if (path.startsWith('/v1/')) check('query parameter', target.query.keys(), [...query, ...COMMON_QUERY]);
     return route.handle({ request, response, target, rest, quotas: [] });
   }
 
-  #findRoutes(path: string): { methods: ReadonlyMap<string, Route>; rest: string } | undefined {
+  #findRoutes(path: string): { methods: ReadonlyMap<string, Route>; rest: string | null } | undefined {
     const exact = this.#routes.get(path);
-    if (exact !== undefined) return { methods: exact, rest: '' };
+    if (exact !== undefined) return { methods: exact, rest: path.endsWith('/') ? '' : null };
     // in /v1/history/… the channel is everything after the first two segments, so skip `/v1/` and find the next slash
     const slash = path.indexOf('/', '/v1/'.length);
     const methods = slash < 0 ? undefined : this.#routes.get(path.slice(0, slash + 1));
@@ -259,10 +265,8 @@ export class Router {
   /** Deletes the message whose id follows the channel, or the whole history. */
   async #delete(call: Call): Promise<void> {
     this.#context.authenticator.requireApp(await this.#admit(call));
-    // the id is encoded like a channel
-    const [channel, id = null, ...more] = call.rest.split('/').map(channelFrom);
-    if (more.length > 0) throw new HalodError('bad-request', 'a channel in a path must be percent-encoded');
-    const { copies } = await deleteMessages(this.#context, channel!, id);
+    const { channel, id } = deletionFrom(call.rest, call.target.query);
+    const { copies } = await deleteMessages(this.#context, channel, id);
     this.#answer(call, () => JSON.stringify({ channel, id, copies }));
   }
 
@@ -273,7 +277,7 @@ export class Router {
 
   async #locate(call: Call): Promise<void> {
     await this.#admit(call);
-    this.#answer(call, () => JSON.stringify(this.#context.core.locate(channelFrom(call.rest))));
+    this.#answer(call, () => JSON.stringify(this.#context.core.locate(channelFrom(call.rest, call.target.query))));
   }
 
   /** A client that the app identifies by a cookie does not know its user name, but needs it for its channel `@user`. */
@@ -321,13 +325,13 @@ export class Router {
 
   /** Like `#checkChannel`, but if the app decides about channels, asks it first. @throws HalodError `forbidden` */
   async #authorizeChannel(call: Call, access: Access): Promise<string> {
-    await this.#context.gate.ask(access, 'subscribe', [channelFrom(call.rest)]);
+    await this.#context.gate.ask(access, 'subscribe', [channelFrom(call.rest, call.target.query)]);
     return this.#checkChannel(call, access);
   }
 
-  /** Returns the channel in the path. @throws HalodError `forbidden` if the caller may not read it */
+  /** Returns the channel of the call. @throws HalodError `forbidden` if the caller may not read it */
   #checkChannel(call: Call, access: Access): string {
-    const channel = channelFrom(call.rest);
+    const channel = channelFrom(call.rest, call.target.query);
     if (!this.#context.core.permissions.maySubscribe(access, channel)) throw plainError('forbidden');
     return channel;
   }

@@ -1,0 +1,22 @@
+/** Checks names and texts on the command line, before anything is sent. */
+import { HalodError } from '../wire/errors.js';
+import { checkChannel, checkId, checkUser } from '../wire/names.js';
+import { UsageError } from './failure.js';
+
+const CHECKS = { channel: checkChannel, id: checkId, user: checkUser } as const;
+
+/** @throws UsageError */
+export function checkArgument(kind: keyof typeof CHECKS, name: string): void {
+  checkEncoding(`the ${kind}`, name);
+  try {
+    CHECKS[kind](name);
+  } catch (error) {
+    throw error instanceof HalodError ? new UsageError(error.message, error.code) : error;
+  }
+}
+
+/** Node replaces the bytes of an argument that are not UTF-8 with U+FFFD, so that different texts look the same. @throws UsageError */
+export function checkEncoding(what: string, text: string): void {
+  if (!text.includes('\ufffd')) return;
+  throw new UsageError(`${what} contains U+FFFD, which stands for bytes that are not UTF-8; set the terminal to UTF-8`);
+}

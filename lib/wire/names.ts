@@ -1,0 +1,57 @@
+/**
+ * What a channel, a user and an id may be called. Every way into halod checks names here. A name is well-formed Unicode, because
+ * UTF-8 cannot hold half a surrogate pair: other nodes would get another name. Names are never trimmed or normalized.
+ */
+import { type ErrorCode, HalodError } from './errors.js';
+import { PUBLIC_LIMITS } from './public-limits.js';
+
+/** The random name under which a publisher numbers its messages. It is written into JSON without escaping. */
+export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;
+
+/** With the flag `u`, a whole surrogate pair is one character outside these ranges. */
+const PRINTABLE = /^[ -~\xa0-\ud7ff\ue000-\u{10ffff}]+$/u;
+const DOT_SEGMENT = /(?:^|\/)\.\.?(?:\/|$)/;
+
+/** @throws HalodError `bad-channel` */
+export function checkChannel(channel: unknown): asserts channel is string {
+  checkName(channel, PUBLIC_LIMITS.channelBytesMax, 'bad-channel', 'a channel');
+  if (channel === '@') throw new HalodError('bad-channel', 'the user name after @ is missing');
+}
+
+/** @throws HalodError `bad-id` */
+export function checkId(id: unknown): asserts id is string {
+  checkName(id, PUBLIC_LIMITS.messageIdBytesMax, 'bad-id', 'an id');
+}
+
+/** Returns the name; '' stands for no user. `@` and the name make a valid channel. @throws HalodError `bad-request` */
+export function checkUser(user: unknown): string {
+  if (user !== '') checkName(user, PUBLIC_LIMITS.userBytesMax, 'bad-request', 'a user name');
+  return user as string;
+}
+
+/** The rule for all names. `what` begins the text of the error. @throws HalodError with `code` */
+export function checkName(name: unknown, bytesMax: number, code: ErrorCode, what: string): asserts name is string {
+  if (typeof name === 'string' && PRINTABLE.test(name) && !isLongerThan(name, bytesMax)) return;
+  throw new HalodError(
+    code,
+    `${what} must be a string of 1 to ${bytesMax} bytes, without control characters or half surrogate pairs`,
+  );
+}
+
+/** Whether the text is longer than `bytesMax` as UTF-8, in which each UTF-16 unit takes one to three bytes. */
+export function isLongerThan(text: string, bytesMax: number): boolean {
+  if (text.length > bytesMax) return true;
+  return text.length * 3 > bytesMax && new TextEncoder().encode(text).length > bytesMax;
+}
+
+/**
+ * The path of an HTTP call about a channel, or one of its messages, and the query that goes with it. The names go into the query
+ * if they contain `.` or `..` as a segment, which URL parsers and proxies would remove from a path, even if it is percent-encoded.
+ */
+export function targetOf(call: string, channel: string, id?: string): { path: string; query: [string, string][] } {
+  const query: [string, string][] = [['channel', channel]];
+  if (id !== undefined) query.push(['id', id]);
+  const names = query.map(([, name]) => name);
+  if (names.some((name) => DOT_SEGMENT.test(name))) return { path: `/v1/${call}`, query };
+  return { path: `/v1/${call}/${names.map(encodeURIComponent).join('/')}`, query: [] };
+}
