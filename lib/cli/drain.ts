@@ -1,15 +1,23 @@
-/** `halod drain`: asks a node to leave, and waits until the other nodes see that it has left. */
+/** `halod drain`: asks a node to leave, and waits until it has left and its ports and its directory are free. */
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import { CommandError, EXIT } from './failure.js';
 import type { CommonOptions } from './main.js';
 import { colour, note, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type ClusterNode, call, getCluster, nodeUrl } from './request.js';
+import { type ClusterAnswer, type ClusterNode, call, getCluster, nodeUrl, openStream } from './request.js';
 
 const STATE_POLL_INTERVAL_MS = 250;
+
+interface Drain {
+  readonly id: string;
+  /** Resolves when the node has freed its ports and its directory, or can no longer say so. */
+  readonly freed?: Promise<unknown>;
+}
 
 export async function runDrain(options: CommonOptions & { readonly wait: boolean }): Promise<number> {
   const clusterBefore = await getCluster(options);
   // several nodes may share the address, so only the answer says which of them leaves
-  const { id } = await call<{ readonly id: string }>(options, '/v1/drain', {});
+  const { id, freed } = options.wait ? await drainAndWait(options) : await call<Drain>(options, '/v1/drain', {});
   const url = nodeUrl(options.node);
   if (!options.wait) {
     if (options.json) printJson({ event: 'draining', id, url });
@@ -36,9 +44,20 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
       note(`  ${node.slots} slots and ${Math.max(0, node.connections)} clients remain`);
     reportedSlots = node.slots;
   }
+  await freed;
   if (options.json) printJson({ event: 'left', id, url });
   else printLine(`${colour('green', 'done')} ${url} has left`);
   return EXIT.done;
+}
+
+/** With this header a node ends its answer only when it has stopped. Older releases end it at once. */
+async function drainAndWait(options: CommonOptions): Promise<Drain> {
+  const input = Readable.from(
+    await openStream(options, '/v1/drain', { method: 'POST', headers: { 'halod-wait': '1' } }),
+  );
+  const lines = createInterface({ input })[Symbol.asyncIterator]();
+  const { id } = JSON.parse((await lines.next()).value) as Drain;
+  return { id, freed: lines.next().catch(() => undefined) };
 }
 
 /** Returns undefined if no node serves any more, as after draining the last one. */

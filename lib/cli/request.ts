@@ -97,27 +97,28 @@ export async function call<T>(
     throw new CommandError('bad-answer', `${url}${path} answered ${response.status} without JSON; is it a halod node?`);
   }
   if (response.ok) return answer as T;
-  const { error } = answer as { error?: { code?: string; message?: string; retry?: boolean } };
-  throw new CommandError(
-    error?.code ?? 'failed',
-    error?.message ?? `${url}${path} answered ${response.status}`,
-    error?.retry ?? false,
-  );
+  throw refusalOf(answer, `${url}${path} answered ${response.status}`);
 }
 
-/** Returns a large answer as chunks, each as soon as it arrives. */
-export async function openStream(target: NodeTarget, path: string): Promise<AsyncIterable<Uint8Array>> {
+/** Returns a large or slow answer as chunks, each as soon as it arrives. */
+export async function openStream(
+  target: NodeTarget,
+  path: string,
+  init: { readonly method?: string; readonly headers?: Readonly<Record<string, string>> } = {},
+): Promise<AsyncIterable<Uint8Array>> {
   const url = nodeUrl(target.node);
   const bearer = target.apiKey || target.token;
-  const headers = bearer ? { authorization: `Bearer ${bearer}` } : {};
-  const response = await fetch(url + path, { headers }).catch((error: unknown) => {
+  const headers = { ...init.headers, ...(bearer ? { authorization: `Bearer ${bearer}` } : {}) };
+  const response = await fetch(url + path, { ...init, headers }).catch((error: unknown) => {
     throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, true);
   });
   if (response.ok && response.body !== null) return response.body;
-  throw new CommandError(
-    'failed',
-    `${url}${path} answered ${response.status}: ${(await response.text()).slice(0, 300)}`,
-  );
+  throw refusalOf(await response.json().catch(() => ({})), `${url}${path} answered ${response.status}`);
+}
+
+function refusalOf(answer: unknown, fallback: string): CommandError {
+  const { error } = (answer ?? {}) as { error?: { code?: string; message?: string; retry?: boolean } };
+  return new CommandError(error?.code ?? 'failed', error?.message ?? fallback, error?.retry ?? false);
 }
 
 export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {

@@ -61,7 +61,7 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
         Object.assign(error, { port: options.port, address: options.host, ...error })
       : error;
   }
-  if (cluster.isWorker) await joinGroup(node);
+  if (cluster.isWorker) joinGroup(node);
   reporter.reportReady(options, performance.now() - startedAt);
 }
 

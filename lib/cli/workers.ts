@@ -5,17 +5,17 @@
  */
 import cluster, { type Worker } from 'node:cluster';
 import { existsSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import type { NodeOptions } from '../config/options.js';
 import { bareAddress, listenUrl } from '../node/listen-url.js';
 import type { Node } from '../node/node.js';
-import { LIMITS } from '../wire/limits.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { colour, note, printJson, printLine } from './output.js';
 import { describeExit } from './processes.js';
+import { SharedPort } from './shared-port.js';
 
 const MAIN = fileURLToPath(new URL('./main.js', import.meta.url));
 /** A worker is restarted at most this many times in a row. A run longer than `STABLE_AFTER_MS` resets the count. */
@@ -23,49 +23,47 @@ const RESTARTS_MAX = 5;
 const RESTART_DELAY_MS = 1_000;
 const STABLE_AFTER_MS = 60_000;
 
-/** Sent by a worker once its node serves. The answer is a `ShareMessage`. */
+/** Sent by a worker once its node serves. From then on it gets connections of the shared port. */
 interface ServingMessage {
   readonly halod: 'serving';
   readonly id: string;
   readonly url: string;
 }
 
-/** Sent by a worker that was asked over HTTP to drain. The whole group then drains, as on SIGTERM. */
-interface LeavingMessage {
-  readonly halod: 'leaving';
+/**
+ * `taken`: the worker has the connection that it was given last. `leaving`: it was asked over HTTP to drain, so the whole group
+ * drains, as on SIGTERM. `left`: it wants no more connections.
+ */
+type WorkerMessage = ServingMessage | { readonly halod: 'taken' | 'leaving' | 'left' };
+
+/** `connection`: comes with a connection of the shared port. `last`: all workers that have not sent `leaving` have ended. */
+interface PrimaryMessage {
+  readonly halod: 'connection' | 'last';
 }
 
-/** Tells a worker where to listen for connections of the shared port. */
-interface ShareMessage {
-  readonly halod: 'share';
-  readonly host: string;
-  readonly port: number;
-}
-
-/** Called in a worker. Resolves when the worker accepts connections of the shared port. */
-export function joinGroup(node: Node): Promise<void> {
-  return new Promise((resolve, reject) => {
-    process.once('message', (message: ShareMessage) => {
-      listenOnSharedPort(node, message).then(resolve, reject);
+/** Called in a worker whose node serves. */
+export function joinGroup(node: Node): void {
+  // the callback takes the error if the primary process has ended
+  const send = (message: WorkerMessage): void => void process.send?.(message, undefined, {}, () => undefined);
+  const isLast = new Promise<void>((resolve) => {
+    process.on('message', ({ halod }: PrimaryMessage, socket) => {
+      if (halod === 'last') return resolve();
+      // before anything is read, because until then another worker could still serve the connection
+      send({ halod: 'taken' });
+      if (socket instanceof Socket) node.acceptSocket(socket);
     });
-    // the primary process has ended
-    process.once('disconnect', () => void node.close());
-    node.once('draining', () => process.send?.({ halod: 'leaving' } satisfies LeavingMessage));
-    process.send?.({ halod: 'serving', id: node.id, url: node.url } satisfies ServingMessage);
+    process.once('disconnect', resolve);
   });
-}
-
-/** Rejects if the port is taken. */
-function listenOnSharedPort(node: Node, { host, port }: ShareMessage): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const shared = createServer({ noDelay: true }, (socket) => node.acceptSocket(socket));
-    shared.once('error', reject);
-    shared.listen({ port, host: bareAddress(host), backlog: LIMITS.listenBacklog }, () => {
-      shared.off('error', reject);
-      node.once('closed', () => shared.close());
-      resolve();
-    });
+  // the primary process has ended
+  process.once('disconnect', () => void node.close());
+  node.once('draining', () => {
+    node.endDrainAfter(isLast);
+    send({ halod: 'leaving' });
   });
+  node.on('state', (state) => {
+    if (state === 'left') send({ halod: 'left' });
+  });
+  send({ halod: 'serving', id: node.id, url: node.url });
 }
 
 export async function runWorkers(options: NodeOptions, json: boolean): Promise<number> {
@@ -91,6 +89,11 @@ class WorkerGroup {
   readonly #restarts = new Map<number, number>();
   /** With --json: output that waits for the ready line, which must come first; null from then on. */
   #earlyOutput: string[] | null = [];
+  /** Workers that were asked over HTTP to drain. They end last, because the caller waits for the whole group. */
+  readonly #askedToDrain = new Set<Worker>();
+  readonly #shared = new SharedPort<Worker>((worker, socket) => {
+    worker.send({ halod: 'connection' } satisfies PrimaryMessage, socket, { keepOpen: true }, () => undefined);
+  });
   #sharedPort = 0;
   /** How often the group was asked to stop: by signals, or through a worker that leaves. */
   #stopRequests = 0;
@@ -110,7 +113,7 @@ class WorkerGroup {
       this.#fail = reject;
     });
     // a failure must not count as an unhandled rejection before it is awaited below
-    ended.catch(() => undefined);
+    ended.catch(() => undefined).finally(() => this.#shared.close());
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop());
     process.once('exit', () => this.#killAll('SIGKILL'));
     const started: Promise<void>[] = [];
@@ -141,15 +144,39 @@ class WorkerGroup {
     this.#workers.set(index, worker);
     createInterface({ input: worker.process.stdout! }).on('line', (line) => this.#onLine(index, line));
     worker.process.stderr?.on('data', (text: Buffer) => process.stderr.write(text));
-    worker.on('exit', (code) => this.#onExit(index, code, performance.now() - startedAt));
+    worker.on('exit', (code) => {
+      this.#shared.onEnded(worker);
+      this.#onExit(index, code, performance.now() - startedAt);
+      this.#continueStop();
+    });
     return new Promise((resolve) => {
-      worker.on('message', (message: ServingMessage | LeavingMessage) => {
-        if (message.halod === 'leaving') return this.#leave();
+      worker.on('message', (message: WorkerMessage) => {
+        if (message.halod !== 'serving') return this.#onMessage(worker, message.halod);
+        if (this.#workers.get(index) !== worker) return;
         this.#serving.set(index, message);
-        worker.send({ halod: 'share', host: this.#options.host, port: this.#sharedPort } satisfies ShareMessage);
-        resolve();
+        this.#shared.add(worker);
+        // the port opens only now, because it may be a seed of other groups
+        this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#giveUp(error));
       });
     });
+  }
+
+  #onMessage(worker: Worker, type: 'taken' | 'leaving' | 'left'): void {
+    if (type === 'taken') return this.#shared.onTaken(worker);
+    if (type === 'left') this.#shared.remove(worker);
+    else {
+      this.#askedToDrain.add(worker);
+      this.#leave();
+    }
+    this.#continueStop();
+  }
+
+  #continueStop(): void {
+    if (this.#stopRequests === 0) return;
+    if (!this.#shared.hasWorkers) this.#shared.close();
+    const running = [...this.#workers.values()];
+    if (!running.every((worker) => this.#askedToDrain.has(worker))) return;
+    for (const worker of running) worker.send({ halod: 'last' } satisfies PrimaryMessage, () => undefined);
   }
 
   /** The original command line, followed by the options of this worker, which override earlier ones. */
@@ -231,7 +258,7 @@ class WorkerGroup {
     }, RESTART_DELAY_MS);
   }
 
-  /** When one worker leaves, the whole group does. The others then send `leaving` too, which is no second request. */
+  /** When one worker leaves, the whole group does. If another one is asked too, that is no second request. */
   #leave(): void {
     if (this.#stopRequests === 0) this.#stop();
   }

@@ -188,6 +188,8 @@ export interface NodeCore {
   nextWakeAt(): number;
   /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
   flush(now: number): void;
+  /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
+  stop(): void;
   /** Starts to leave the cluster. `onDrainProgress` reports each step, the last one with the phase `left`. */
   drain(now: number): void;
 }

@@ -54,6 +54,7 @@ export class Core implements NodeCore {
   #viewChanged = true;
   #ownershipChanged = false;
   #flushRequested = false;
+  #isStopped = false;
   /** The joining and leaving nodes for which the next tables were computed, as text to compare. */
   #plannedChanges = '';
   /** The last iteration that this node and a peer had in common. */
@@ -91,7 +92,7 @@ export class Core implements NodeCore {
   }
 
   get state(): NodeState {
-    return this.#parts.lifecycle.state;
+    return this.#isStopped ? 'left' : this.#parts.lifecycle.state;
   }
 
   get membership(): Membership {
@@ -157,6 +158,14 @@ export class Core implements NodeCore {
   drain(now: number): void {
     this.#parts.lifecycle.drain(now);
     this.#afterInput(now);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    const { channels, publishRouter, queries, presence, revocationSpread } = this.#parts;
+    channels.expirePublishes();
+    for (const part of [publishRouter, queries, revocationSpread]) part.tick(Number.POSITIVE_INFINITY);
+    presence.expireQueries();
   }
 
   flush(now: number): void {
@@ -250,6 +259,7 @@ export class Core implements NodeCore {
   }
 
   publish(request: AppendRequest, now: number): void {
+    if (this.#isStopped) return request.done(refusal('draining'));
     // no owner is known yet, and the publisher should not wait any longer
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
     if (isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS) return request.done(STARTING);
@@ -259,7 +269,7 @@ export class Core implements NodeCore {
 
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     this.#parts.revocationSpread.revoke(request, answer, now);
-    this.#requestFlush();
+    this.#afterCall();
   }
 
   revocations(): readonly Revocation[] {
@@ -272,7 +282,7 @@ export class Core implements NodeCore {
 
   history(...query: Parameters<HistoryQueries['history']>): void {
     this.#parts.queries.history(...query);
-    this.#requestFlush();
+    this.#afterCall();
   }
 
   observePresence(emit: (event: PresenceEvent) => void, now: number): void {
@@ -281,7 +291,7 @@ export class Core implements NodeCore {
 
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
     this.#parts.presence.ask(channel, answer, now);
-    this.#requestFlush();
+    this.#afterCall();
   }
 
   homeOf(channel: string): Home {
@@ -321,6 +331,12 @@ export class Core implements NodeCore {
     if (this.membership.takeTableChange(now)) this.#adoptTable(now);
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
     this.#requestFlush();
+  }
+
+  /** A node that has stopped gets no more answers from its peers, so a call must not wait for them. */
+  #afterCall(): void {
+    if (this.#isStopped) this.stop();
+    else this.#requestFlush();
   }
 
   #updateWakeAt(now: number): void {

@@ -36,6 +36,6 @@ export interface NodeContext {
   requestFlush(): void;
   /** Returns true once after a long stall of the event loop. Input that arrived meanwhile is too old to handle. */
   wasStalled(): boolean;
-  /** Hands over slots and clients and stops, as on SIGTERM. */
-  drainAndStop(): void;
+  /** Hands over slots and clients and stops, as on SIGTERM. Calls `onFreed` once the ports and the directory are free. */
+  drainAndStop(onFreed?: () => void): void;
 }

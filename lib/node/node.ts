@@ -71,6 +71,8 @@ export class Node extends AppCalls {
   #hasStartedOver = false;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
+  #mayEndDrain: Promise<void> | null = null;
+  readonly #onFreed: (() => void)[] = [];
   #stopping: Promise<void> | null = null;
 
   constructor(options: NodeOptions, createCore: CreateCore, embedding: Embedding = {}) {
@@ -136,6 +138,11 @@ export class Node extends AppCalls {
   /** Serves a connection that arrived at the port that all workers share. */
   acceptSocket(socket: Duplex): void {
     this.#listeners.acceptSocket(socket);
+  }
+
+  /** A drain does not end before this, so that the worker for which `halod drain` waits can be the last of its group. */
+  endDrainAfter(othersHaveEnded: Promise<void>): void {
+    this.#mayEndDrain = othersHaveEnded;
   }
 
   /** @throws Error, for example if the port is taken or a file cannot be read */
@@ -289,7 +296,8 @@ export class Node extends AppCalls {
       now: () => this.#scheduler.now(),
       requestFlush: () => this.#scheduler.requestFlush(),
       wasStalled: () => this.#scheduler.checkStall(),
-      drainAndStop: () => {
+      drainAndStop: (onFreed) => {
+        if (onFreed !== undefined) this.#onFreed.push(onFreed);
         this.emit('draining');
         void this.drain();
       },
@@ -330,6 +338,7 @@ export class Node extends AppCalls {
     this.#scheduler.requestFlush();
     if (this.#core.state !== 'left') await left;
     await this.#listeners.finishRequests();
+    await this.#mayEndDrain;
     await this.#stop();
   }
 
@@ -339,14 +348,19 @@ export class Node extends AppCalls {
   }
 
   async #stopNow(): Promise<void> {
+    this.#stopOnFailure(() => (this.#core as NodeCore | undefined)?.stop());
     this.#pinger.shutDown();
     this.#scheduler.stop();
     // a node that is closed during its start has no links yet
     (this.#links as PeerLinks | undefined)?.stop();
-    await this.#listeners.close();
+    // a drain has closed the ports already, and keeps the connections until it can report that the directory is free too
+    const wasDrained = this.#draining !== null;
+    if (!wasDrained) await this.#listeners.close();
+    await this.#disk?.close();
+    for (const report of this.#onFreed) report();
+    if (wasDrained) await this.#listeners.close();
     this.#pinger.stop();
     this.#accessControl.stop();
-    await this.#disk?.close();
     (this.#log as Log | undefined)?.('node', 'closed');
     // the app learns the reason before `closed`
     if (this.#wasReplaced) this.emit('superseded');

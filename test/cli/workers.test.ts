@@ -1,6 +1,7 @@
 /** `halod start --workers`: several nodes of one cluster behind one port, each in its own process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readdirSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
+import { until } from '../node/running.js';
 
 const MAIN = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url));
 
@@ -50,7 +52,9 @@ test.serial('workers are members of one cluster, serve one port, and leave toget
 });
 
 test.serial('a group that is drained through its port leaves as a whole', async (t) => {
-  const { child, ready } = await startGroup('--host', '::1', '--workers', '2', '--drain-timeout', '5s');
+  const data = await mkdtemp(join(tmpdir(), 'halod-workers-'));
+  t.teardown(() => rm(data, { recursive: true, force: true }));
+  const { child, ready } = await startGroup('--host', '::1', '--workers', '2', '--drain-timeout', '5s', '--data', data);
   t.teardown(() => child.kill('SIGKILL'));
   // the URL of an IPv6 address needs brackets
   t.regex(ready.url, /^http:\/\/\[::1\]:\d+$/);
@@ -58,7 +62,26 @@ test.serial('a group that is drained through its port leaves as a whole', async 
   const drain = spawn(process.execPath, [MAIN, 'drain', '--node', ready.url], { stdio: 'ignore' });
   const [code] = (await once(drain, 'exit')) as [number];
   t.is(code, 0);
+  const locks = readdirSync(data, { recursive: true, encoding: 'utf8' }).filter((name) => name.includes('lock-'));
+  t.deepEqual(locks, [], 'the directories of all workers are free when the command ends');
   t.is((await ended)[0], 0);
+});
+
+test.serial('a connection that was given to a worker which dies before it takes it goes to another one', async (t) => {
+  const { child, ready } = await startGroup('--workers', '2');
+  t.teardown(() => child.kill('SIGTERM'));
+  const [healthy, dying] = ready.workers;
+  process.kill(dying!.pid, 'SIGSTOP');
+  const answers = Array.from({ length: 4 }, async () => {
+    const response = await fetch(`${ready.url}/v1/cluster`, { headers: { connection: 'close' } });
+    return ((await response.json()) as { self: string }).self;
+  });
+  let answered = 0;
+  for (const answer of answers) void answer.then(() => answered++);
+  await until(() => answered === 3, 'all requests but the one for the stopped worker').finally(() =>
+    process.kill(dying!.pid, 'SIGKILL'),
+  );
+  t.deepEqual(await Promise.all(answers), Array(4).fill(healthy!.id));
 });
 
 test.serial('a worker that is killed is started again', async (t) => {
@@ -82,9 +105,8 @@ test.serial('if all workers are killed at once, those that replace them form one
   t.teardown(() => child.kill('SIGTERM'));
   for (const { pid } of ready.workers) process.kill(pid, 'SIGKILL');
   const aliveNodes = async (): Promise<number> => {
-    // a connection that was passed to a dying worker gets no answer
-    const options = { headers: { connection: 'close' }, signal: AbortSignal.timeout(1_000) };
-    const response = await fetch(`${ready.url}/v1/cluster`, options).catch(() => null);
+    // a connection that a worker has taken is reset when it dies
+    const response = await fetch(`${ready.url}/v1/cluster`, { headers: { connection: 'close' } }).catch(() => null);
     const cluster = (await response?.json()) as { nodes: { state: string }[] } | undefined;
     return cluster?.nodes.filter(({ state }) => state === 'alive').length ?? 0;
   };

@@ -154,6 +154,12 @@ export class Channels {
     this.#owner.append(request, now);
   }
 
+  /** Answers `timeout` to all publishes that wait here. */
+  expirePublishes(): void {
+    this.#owner.expireQueued();
+    this.#delivery.expire(Number.POSITIVE_INFINITY);
+  }
+
   /** This node owns the slot according to its table. It may still be collecting what other nodes hold of the slot. */
   owns(slot: Slot): boolean {
     return this.copies.role(slot) !== ROLE.none;

@@ -9,7 +9,15 @@ import { newLogName } from '../../wire/log-name.js';
 import { formatPosition } from '../../wire/position.js';
 import { Deque } from '../memory/deque.js';
 import type { Random } from '../random.js';
-import { type AppendRequest, type AppendResult, messageIdOf, OVERLOADED, refusal, SLOT_MOVED } from '../types.js';
+import {
+  type AppendRequest,
+  type AppendResult,
+  messageIdOf,
+  OVERLOADED,
+  refusal,
+  SLOT_MOVED,
+  TIMED_OUT,
+} from '../types.js';
 import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
@@ -64,6 +72,10 @@ export class Owner {
     const queue = this.#queues.get(slot) ?? [];
     this.#queues.delete(slot);
     for (const request of queue) this.append(request, now);
+  }
+
+  expireQueued(): void {
+    for (const queue of this.#queues.values()) for (const request of queue.splice(0)) request.done(TIMED_OUT);
   }
 
   /** For a process that was suspended: all publishes wait until `resume`. */

@@ -116,6 +116,10 @@ export class ChannelPresence {
     answer({ ok: false, error: error.toBody() });
   }
 
+  expireQueries(): void {
+    this.#queries.tick(Number.POSITIVE_INFINITY);
+  }
+
   #describeReaders(channel: string): NodeReaders {
     const byUser = new Map<string, SessionReader[]>();
     let anonymous = 0;

@@ -2,6 +2,7 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { AddressInfo, Server as NetServer } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { bareAddress, listenUrl } from '../listen-url.js';
@@ -31,6 +32,8 @@ export class HttpListener {
   readonly #sockets: Sockets;
   readonly endpoint: HttpEndpoint;
   #tls: TlsTerminator | null = null;
+  /** Requests that wait until the port is closed; null unless it is being closed. */
+  #delayed: (() => void)[] | null = null;
 
   constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts = REQUEST_TIMEOUTS) {
     this.#server = createServer({
@@ -51,7 +54,10 @@ export class HttpListener {
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
     this.#server.on('clientError', onClientError);
-    this.#server.on('request', (request, response) => this.endpoint.onRequest(request, response));
+    this.#server.on('request', (request, response) => {
+      if (this.#delayed === null) this.endpoint.onRequest(request, response);
+      else this.#delayed.push(() => this.endpoint.onRequest(request, response));
+    });
     this.#server.on('upgrade', (request, socket, head) => this.endpoint.onUpgrade(request, socket, head));
   }
 
@@ -81,8 +87,22 @@ export class HttpListener {
     return this.#tls?.server ?? this.#server;
   }
 
-  stopAccepting(): void {
-    this.#netServer.close();
+  /**
+   * Closes the port. The system resets the connections that still wait in its backlog, and Node accepts only one per turn, so
+   * these are accepted first. Meanwhile requests wait, because each answer would make its client open the next connection.
+   */
+  async stopAccepting(): Promise<void> {
+    if (this.#delayed !== null) return;
+    const server = this.#netServer;
+    const delayed: (() => void)[] = [];
+    this.#delayed = delayed;
+    let accepted = 0;
+    const count = (): void => void accepted++;
+    server.on('connection', count);
+    for (let before = -1; accepted > before && accepted < LIMITS.listenBacklog; await nextTurn()) before = accepted;
+    server.off('connection', count).close();
+    this.#delayed = null;
+    for (const handle of delayed) handle();
   }
 
   /** Resolves when all connections are closed. Those that are still open are cut after a moment. */

@@ -1,10 +1,12 @@
 /**
- * When a node stops, it still answers the publishes and deletions that have arrived over HTTP. The last answer closes its
- * connection, so that the client uses another node.
+ * When a node stops, it still answers the requests that have arrived over HTTP. The last answer closes its connection, so that
+ * the client uses another node.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
+import { plainError } from '../../wire/error-meanings.js';
+import { sendError } from './respond.js';
 
 /** How long a stopping node waits until the requests that it has accepted are answered. */
 const LAST_ANSWERS_TIMEOUT_MS = 5_000;
@@ -16,21 +18,22 @@ function setConnection(response: ServerResponse, value: 'close' | 'keep-alive'):
   if (!response.headersSent) response.setHeader('connection', value);
 }
 
+/** A stream does not end by itself, and a long-poll may take half a minute. */
+function isWorthWaitingFor({ headersSent, writableEnded, req }: ServerResponse): boolean {
+  return writableEnded || (!headersSent && !req.url?.startsWith('/v1/poll'));
+}
+
 export class LastAnswers {
-  /**
-   * Unanswered requests that change something, by connection. GET does not count: it can be repeated, and a long-poll may
-   * take half a minute.
-   */
+  /** Answers that are not completely sent, by connection. */
   readonly #unanswered = new Map<Socket, Set<ServerResponse>>();
   #closesAfterAnswers = false;
 
-  onRequest({ method, socket }: IncomingMessage, response: ServerResponse): void {
+  onRequest({ socket }: IncomingMessage, response: ServerResponse): void {
     if (this.#closesAfterAnswers) {
       // a connection ends with the first answer that closes it, so the answers before this one must keep it open
       for (const earlier of this.#unanswered.get(socket) ?? []) setConnection(earlier, 'keep-alive');
       setConnection(response, 'close');
     }
-    if (method !== 'POST' && method !== 'DELETE') return;
     const unanswered = this.#unansweredOn(socket);
     unanswered.add(response);
     response.once('close', () => unanswered.delete(response));
@@ -56,16 +59,25 @@ export class LastAnswers {
   }
 
   get hasUnanswered(): boolean {
-    return [...this.#unanswered.values()].some(({ size }) => size > 0);
+    return this.#responses.some(isWorthWaitingFor);
   }
 
-  /** Resolves when every publish and deletion is answered, or after the timeout. */
-  async allSent(): Promise<void> {
-    const end = performance.now() + LAST_ANSWERS_TIMEOUT_MS;
+  get #responses(): ServerResponse[] {
+    return [...this.#unanswered.values()].flatMap((responses) => [...responses]);
+  }
+
+  /** Resolves when every request is answered. Those that take too long get an error that allows a retry at another node. */
+  async allSent(timeoutMs = LAST_ANSWERS_TIMEOUT_MS): Promise<void> {
+    const end = performance.now() + timeoutMs;
     let quietChecks = 0;
     while (quietChecks < QUIET_CHECKS && performance.now() < end) {
       await pause(CHECK_INTERVAL_MS);
       quietChecks = this.hasUnanswered ? 0 : quietChecks + 1;
+    }
+    for (const response of this.#responses) {
+      // `timeout` says that the request may have had its effect
+      if (!response.headersSent)
+        sendError(response, plainError(response.req.method === 'GET' ? 'draining' : 'timeout'));
     }
   }
 }

@@ -72,12 +72,12 @@ export class Listeners {
     for (const { endpoint } of this.#all) endpoint.lastAnswers.closeAfterAnswers();
   }
 
-  /** Accepts no more connections. Resolves when the publishes that have arrived are answered. */
+  /** Accepts no more connections. Resolves when the requests that have arrived are answered. */
   async finishRequests(): Promise<void> {
     this.closeAfterAnswers();
     // first read the requests that have just arrived, because connections that look idle are closed with the port
     await new Promise((resolve) => setImmediate(resolve));
-    for (const listener of this.#all) listener.stopAccepting();
+    await Promise.all(this.#all.map((listener) => listener.stopAccepting()));
     await Promise.all(this.#all.map(({ endpoint }) => endpoint.lastAnswers.allSent()));
   }
 

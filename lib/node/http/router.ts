@@ -300,8 +300,16 @@ export class Router {
 
   async #drain(call: Call): Promise<void> {
     this.#context.authenticator.requireApp(await this.#admit(call));
-    sendJson(call.response, 202, JSON.stringify({ draining: true, id: this.#context.core.id }));
-    this.#context.drainAndStop();
+    const { request, response } = call;
+    const json = JSON.stringify({ draining: true, id: this.#context.core.id });
+    if (request.headers['halod-wait'] === undefined) {
+      sendJson(response, 202, json);
+      return this.#context.drainAndStop();
+    }
+    // the caller gets the same JSON now, but the end of the answer only when a new process could take the place of this one
+    request.socket.setTimeout(0);
+    response.writeHead(202, { 'content-type': 'application/json', 'x-accel-buffering': 'no' }).write(`${json}\n`);
+    this.#context.drainAndStop(() => response.end());
   }
 
   async #revoke(call: Call, act: RevocationCall): Promise<void> {

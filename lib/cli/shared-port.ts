@@ -1,0 +1,87 @@
+/**
+ * The port that all workers share. The primary process accepts its connections and gives them to the workers in turn. It keeps
+ * each one until the worker has taken it, and gives it to another worker if that one dies first. The same feature of
+ * node:cluster leaves such a connection open and unanswered forever.
+ */
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { bareAddress } from '../node/listen-url.js';
+import { LIMITS } from '../wire/limits.js';
+
+/** `W` identifies a worker. */
+export class SharedPort<W> {
+  readonly #give: (worker: W, socket: Socket) => void;
+  readonly #server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.#onConnection(socket));
+  /** Workers that want connections; the first has waited longest. */
+  readonly #workers = new Set<W>();
+  /** A worker gets one connection at a time, so one that is blocked delays no more than that. */
+  readonly #given = new Map<W, Socket>();
+  readonly #waiting: Socket[] = [];
+  #listening: Promise<unknown> | null = null;
+
+  constructor(give: (worker: W, socket: Socket) => void) {
+    this.#give = give;
+  }
+
+  get hasWorkers(): boolean {
+    return this.#workers.size > 0;
+  }
+
+  /** Opens the port on the first call. Rejects if it is taken. */
+  async listen(host: string, port: number): Promise<void> {
+    if (this.#listening === null) {
+      this.#listening = once(this.#server, 'listening');
+      // a connection that could not be accepted, for lack of file descriptors, must not end the group
+      this.#server
+        .on('error', () => undefined)
+        .listen({ host: bareAddress(host), port, backlog: LIMITS.listenBacklog });
+    }
+    await this.#listening;
+  }
+
+  close(): void {
+    if (this.#server.listening) this.#server.close();
+    for (const socket of this.#waiting.splice(0)) socket.destroy();
+  }
+
+  add(worker: W): void {
+    this.#workers.add(worker);
+    this.#distribute();
+  }
+
+  remove(worker: W): void {
+    this.#workers.delete(worker);
+  }
+
+  onTaken(worker: W): void {
+    // this closes only the file descriptor of this process
+    this.#given.get(worker)?.destroy();
+    this.#given.delete(worker);
+    this.#distribute();
+  }
+
+  onEnded(worker: W): void {
+    const socket = this.#given.get(worker);
+    this.#given.delete(worker);
+    this.remove(worker);
+    if (socket !== undefined) this.#waiting.unshift(socket);
+    this.#distribute();
+  }
+
+  #onConnection(socket: Socket): void {
+    if (this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
+    this.#waiting.push(socket);
+    this.#distribute();
+  }
+
+  #distribute(): void {
+    for (const worker of [...this.#workers]) {
+      const socket = this.#given.has(worker) ? undefined : this.#waiting.shift();
+      if (socket === undefined) continue;
+      this.#given.set(worker, socket);
+      this.#workers.delete(worker);
+      this.#workers.add(worker);
+      this.#give(worker, socket);
+    }
+  }
+}
