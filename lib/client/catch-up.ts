@@ -172,6 +172,7 @@ export class CatchUp {
 
   #delete({ id, position }: ListedDeletion): void {
     this.#reader.onPosition(position);
+    if (id === null) this.#reader.freeIds();
     if (this.#earlyDeletions.some((early) => early.id === id && covers(early.position, position))) return;
     this.#subscription.onDeleted(id, this.#reader.position);
   }

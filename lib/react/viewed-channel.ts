@@ -120,6 +120,8 @@ export class ViewedChannel {
   #onDeleted(id: string | null): void {
     const isKept = (message: Message): boolean => id !== null && message.id !== id;
     this.#arrived = this.#arrived.filter(isKept);
+    // new messages may have the ids of earlier ones
+    if (id === null) this.#preloadedIds.clear();
     this.#set({ messages: this.#view.messages.filter(isKept) });
   }
 

@@ -300,3 +300,23 @@ test('a client that reconnects does not name lost logs in its position, so that 
     { type: 'subscribe', channel: 'room', after: `1~${L2}.3` },
   ]);
 });
+
+test('after the history was deleted, an id is free again, and a repeated deletion changes nothing', (t) => {
+  const s = new ScriptedClient().start();
+  s.core.subscribe('room');
+  const connection = s.accept();
+  s.confirmSubscriptions();
+  const clear = (vector: string) => ({ ...message('room', 'clear', vector), data: null, delete: true }) as const;
+  s.receive(connection, message('room', 'a', `${L1}.1`), clear(`${L1}.2`), message('room', 'a', `${L1}.3`));
+  s.receive(connection, clear(`${L2}.1~${L1}.3`), message('room', 'a', `${L2}.2~${L1}.3`));
+  t.deepEqual(s.seen, ['a', 'clear', 'a']);
+});
+
+test('a second `subscribed` with `ended` ends an active subscription', (t) => {
+  const s = new ScriptedClient().start();
+  s.core.subscribe('room');
+  const connection = s.accept();
+  s.confirmSubscriptions();
+  s.receive(connection, { type: 'subscribed', channel: 'room', position: '1~', recovered: true, ended: true });
+  t.deepEqual(s.ended, [{ channel: 'room', error: undefined }]);
+});

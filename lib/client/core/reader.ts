@@ -50,8 +50,8 @@ export class ChannelReader {
   /** Needed because an empty channel has a position too, although its vector is empty. */
   #isPositionKnown = false;
   readonly #publishers = new Map<string, PublisherProgress>();
-  /** The latest message ids, except default ones, `<publisher>.<seq>`. */
-  readonly #ids = new Set<string>();
+  /** The latest message ids, except default ones, `<publisher>.<seq>`. True for those of deletions. */
+  readonly #ids = new Map<string, boolean>();
   /** Number of gaps so far. After each, the `seq` of every publisher may jump once. */
   #gapCount = 0;
   /** The last hole found, after message `seq` of `publisher`, and how often it was found. */
@@ -61,7 +61,7 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.add(id);
+    for (const id of restored?.ids ?? []) this.#ids.set(id, false);
   }
 
   /** Sets the start, and forgets any earlier progress. */
@@ -117,7 +117,13 @@ export class ChannelReader {
       this.accept(m);
       return 'duplicate';
     }
+    if (m.delete && m.data === null) this.freeIds();
     return 'new';
+  }
+
+  /** The history was deleted, so new messages may have the ids of earlier ones. */
+  freeIds(): void {
+    for (const [id, isDeletion] of this.#ids) if (!isDeletion) this.#ids.delete(id);
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -126,7 +132,7 @@ export class ChannelReader {
     const { log, s } = entryOfPosition(m.position);
     const position = this.#vector.advance(m.position, log, s);
     if (m.publisher !== undefined && m.seq !== undefined) this.#noteProgress(m.publisher, m.seq, position);
-    if (!hasDerivedId(m)) this.#addId(m.id);
+    if (!hasDerivedId(m)) this.#addId(m);
     return position;
   }
 
@@ -166,7 +172,7 @@ export class ChannelReader {
   /** The state of a reader that does not have the `unread` messages yet. */
   export(unread: readonly WireMessage[] = []): ExportedChannel {
     const marks = new Map([...this.#publishers].map(([publisher, progress]) => [publisher, progress.seq]));
-    const ids = new Set(this.#ids);
+    const ids = new Set(this.#ids.keys());
     for (const { id, publisher, seq } of unread) {
       ids.delete(id);
       // the comparison is false for a message without a number
@@ -200,9 +206,9 @@ export class ChannelReader {
       this.#publishers.delete(this.#publishers.keys().next().value!);
   }
 
-  #addId(id: string): void {
-    this.#ids.add(id);
-    if (this.#ids.size > CLIENT_LIMITS.idsPerChannel) this.#ids.delete(this.#ids.values().next().value!);
+  #addId(m: WireMessage): void {
+    this.#ids.set(m.id, m.delete === true);
+    if (this.#ids.size > CLIENT_LIMITS.idsPerChannel) this.#ids.delete(this.#ids.keys().next().value!);
   }
 }
 

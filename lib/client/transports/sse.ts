@@ -179,7 +179,7 @@ class SseTransport extends HttpTransport {
   #onSubscribed(stream: Stream, message: ServerMessageOf<'subscribed'>): void {
     const wanted = this.#wanted.get(message.channel);
     if (wanted === undefined || !wanted.streams.has(stream)) return;
-    if (!wanted.isSubscribed) {
+    if (!wanted.isSubscribed || message.ended) {
       wanted.isSubscribed = true;
       this.deliver(message);
     }
