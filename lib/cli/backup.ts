@@ -6,7 +6,8 @@ import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { withoutHeader } from '../node/store/records.js';
+import { NewerFormatError, parseHeader } from '../node/store/header.js';
+import { filterHeader } from '../node/store/records.js';
 import { CommandError, EXIT } from './failure.js';
 import type { CommonOptions } from './main.js';
 import { formatCount, note, printJson, printLine } from './output.js';
@@ -45,8 +46,14 @@ async function writeHistory(
   async function* parts(): AsyncGenerator<Uint8Array> {
     for (const [i, url] of urls.entries()) {
       const answer = await openStream({ ...options, node: url }, '/v1/backup');
-      // the file has one header, that of the first node
-      for await (const part of i === 0 ? answer : withoutHeader(answer)) {
+      const keepsHeader = (header: Uint8Array): boolean => {
+        // records of a later format must not end up behind the header of an earlier one
+        if (parseHeader(header, `the history of ${url}`) === null)
+          throw new CommandError('damaged', `${url} did not answer with a backup`);
+        // the file has one header, that of the first node
+        return i === 0;
+      };
+      for await (const part of filterHeader(answer, keepsHeader)) {
         bytes += part.length;
         yield part;
       }
@@ -55,6 +62,7 @@ async function writeHistory(
   try {
     await pipeline(Readable.from(parts()), to, { end });
   } catch (error) {
+    if (error instanceof NewerFormatError) throw error;
     // only errors of the file have a `syscall`: `fetch` hides those of connections in `cause`
     if (error instanceof CommandError || (error as { syscall?: string }).syscall !== undefined) throw error;
     throw new CommandError(

@@ -1,8 +1,8 @@
 /** `halod restore`: copies a backup into the `--data` directory of a stopped node, which reads it at its next start. */
-import { copyFile, mkdir, rename } from 'node:fs/promises';
-import { journalFile, journalFilesIn, syncToDisk } from '../node/store/directory.js';
+import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
+import { checkFormat, journalFile, journalFilesIn, syncToDisk } from '../node/store/directory.js';
 import { lockDirectory } from '../node/store/lock.js';
-import { type Damage, recordsOf, scopeOf } from '../node/store/records.js';
+import { type Damage, readHeader, recordsOf } from '../node/store/records.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { printJson, printLine } from './output.js';
 
@@ -11,9 +11,10 @@ export async function runRestore(
   options: { readonly data: string; readonly json?: true },
 ): Promise<number> {
   const { data } = options;
-  const backup = scopeOf(file);
+  const backup = readHeader(file);
   if (backup === null) throw new UsageError(`${file} was not written by halod backup`);
   checkUndamaged(file);
+  checkFormat(data);
   await mkdir(data, { recursive: true });
   const lock = await lockDirectory(data).catch((error: Error) => {
     throw new CommandError('in-use', `${error.message}; stop the node first`);
@@ -21,7 +22,7 @@ export async function runRestore(
   try {
     const existing = journalFilesIn(data);
     // a directory without history can take a backup of any cluster
-    const { cluster, slots } = (existing[0] && scopeOf(existing[0].path)) ?? backup;
+    const { cluster, slots } = existing.flatMap(({ path }) => readHeader(path) ?? [])[0] ?? backup;
     if (cluster !== backup.cluster || slots !== backup.slots) {
       throw new UsageError(
         `${data} belongs to the cluster ${cluster} with ${slots} slots, and ${file} to ${backup.cluster} with ${backup.slots}`,
@@ -29,6 +30,8 @@ export async function runRestore(
     }
     const { path } = journalFile(data, (existing.at(-1)?.number ?? 0) + 1);
     await copyFile(file, `${path}.new`);
+    // the copy has the mode of the backup, which others may be able to read
+    await chmod(`${path}.new`, 0o600);
     await syncToDisk(`${path}.new`);
     await rename(`${path}.new`, path);
     await syncToDisk(data);

@@ -12,11 +12,11 @@ import {
   sign,
   verify,
 } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { OptionError } from '../config/options.js';
 import type { Generation, NodeId } from '../wire/ids.js';
-import { writeAtomically } from './store/directory.js';
+import { checkFormat, readTextIfThere, setAside, writeAtomically } from './store/directory.js';
+import { NewerFormatError } from './store/header.js';
 
 export interface Identity {
   readonly id: NodeId;
@@ -49,17 +49,19 @@ export async function loadIdentity(files: IdentityFiles): Promise<Identity> {
   try {
     return await loadFrom(files);
   } catch (error) {
-    const option = files.keyFile ? '--key-file' : '--data';
+    const option = files.keyFile && !(error instanceof NewerFormatError) ? '--key-file' : '--data';
     throw new OptionError(option, `${option}: ${(error as Error).message}`);
   }
 }
 
 async function loadFrom(files: IdentityFiles): Promise<Identity> {
+  // the identity is the first thing that a starting node writes
+  if (files.data !== '') checkFormat(files.data);
   const keyFile = files.keyFile || (files.data && join(files.data, 'identity.key'));
   if (keyFile === '') return makeIdentity(generateKeyPairSync('ed25519').privateKey, Date.now(), undefined);
   const privateKey = await loadKey(keyFile);
   const generationFile = files.data ? join(files.data, 'generation') : `${keyFile}.generation`;
-  // release candidates of 1.0 named this file `boot`
+  // 0.1.0 and the first 1.0.0-rc.1 named this file `boot`
   const oldFile = generationFile.replace(/generation$/, 'boot');
   const previous = Math.max(await readGeneration(generationFile), await readGeneration(oldFile));
   const generation = Math.max(previous + 1, Date.now());
@@ -116,11 +118,8 @@ function publicKeyOf(privateKey: KeyObject): Uint8Array {
 }
 
 async function loadKey(file: string): Promise<KeyObject> {
-  let text: string;
-  try {
-    text = await readFile(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  const text = await readTextIfThere(file);
+  if (text === null) {
     const { privateKey } = generateKeyPairSync('ed25519');
     const seed = privateKey.export({ format: 'der', type: 'pkcs8' }).subarray(-KEY_BYTES);
     const bytes = Buffer.concat([KEY_FILE_PREFIX, seed, publicKeyOf(privateKey)]);
@@ -133,20 +132,19 @@ async function loadKey(file: string): Promise<KeyObject> {
     const key = fromSeed(bytes.subarray(KEY_FILE_PREFIX.length, seedEnd));
     if (bytes.subarray(seedEnd).equals(publicKeyOf(key))) return key;
   }
-  throw new Error(`${file} does not contain a valid Ed25519 private key`);
+  throw new Error(`${file} does not contain a valid Ed25519 private key; move it away to start as a new node`);
 }
 
 function fromSeed(seed: Uint8Array): KeyObject {
   return createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' });
 }
 
-/** Returns 0 if the file is missing or damaged. */
+/** Returns 0 if the file is missing or damaged. A damaged one is set aside, and the wall clock takes its place. */
 async function readGeneration(file: string): Promise<Generation> {
-  try {
-    const generation = Number((await readFile(file, 'utf8')).trim());
-    return Number.isSafeInteger(generation) && generation > 0 ? generation : 0;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
-    throw error;
-  }
+  const text = await readTextIfThere(file);
+  if (text === null) return 0;
+  const generation = Number(text);
+  if (Number.isSafeInteger(generation + 1) && generation > 0) return generation;
+  await setAside(file);
+  return 0;
 }

@@ -2,7 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { frameOf, headerOf, recordsOf } from '../../lib/node/store/records.js';
+import { headerOf } from '../../lib/node/store/header.js';
+import { frameOf, recordsOf } from '../../lib/node/store/records.js';
 import type { SeededRandom } from '../../lib/sim/world-random.js';
 import { TestCluster } from '../core/cluster.js';
 import { mutateBytes } from '../core/mutations.js';

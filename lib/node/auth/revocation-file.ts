@@ -1,9 +1,8 @@
 /** Stores all revocations in the directory of `--data`, so that they survive a restart of the whole cluster. */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { OptionError } from '../../config/options.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/revocations.js';
-import { syncToDisk, writeAtomically } from '../store/directory.js';
+import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory.js';
 
 const FILE_NAME = 'revocations.json';
 
@@ -23,16 +22,12 @@ export class RevocationFile {
   /** @throws Error if the file exists but cannot be read */
   async read(): Promise<readonly Revocation[]> {
     const path = join(this.#directory, FILE_NAME);
-    let text: string;
-    try {
-      text = await readFile(path, 'utf8');
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-      throw error;
-    }
+    const text = await readTextIfThere(path);
+    if (text === null) return [];
     try {
       const message = decodeRevocations(JSON.parse(text));
-      return message.type === 'revocations' ? message.items : [];
+      if (message.type !== 'revocations') throw new Error('not a list of revocations');
+      return message.items;
     } catch (error) {
       const why = `${path} is damaged (${(error as Error).message}), and without it revoked tokens would work again`;
       throw new OptionError('--data', `--data: ${why}; delete it to start anyway`);

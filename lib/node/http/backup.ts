@@ -2,11 +2,13 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import type { NodeContext } from '../node-context.js';
-import { frameOf, headerOf } from '../store/records.js';
+import { headerOf } from '../store/header.js';
+import { frameOf } from '../store/records.js';
 
 export async function sendBackup(response: ServerResponse, { core, options }: NodeContext): Promise<void> {
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
-  response.write(frameOf(headerOf(options)));
+  // 1.0.0-rc.1 can restore it, and 0.1.0 has no command that would try
+  response.write(frameOf(headerOf(options, true)));
   const closed = once(response, 'close');
   for (const record of core.channels.backup()) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);

@@ -1,10 +1,12 @@
 /**
- * Finds the history files, `history-000012.log` and so on, and writes other files atomically. From time to time the node
- * copies all current history to a file with the next number, and then deletes the files with lower numbers.
+ * The files of `--data`. History is in `history-000012.log` and so on: from time to time the node copies all current history
+ * to a file with the next number, and then deletes the files with lower numbers. Other files are replaced atomically.
+ * A file that could not be read whole is never deleted or replaced, but set aside.
  */
-import { readdirSync } from 'node:fs';
-import { mkdir, open, rename } from 'node:fs/promises';
+import { existsSync, lstatSync, readdirSync } from 'node:fs';
+import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { readHeader } from './records.js';
 
 export interface JournalFile {
   readonly number: number;
@@ -25,6 +27,47 @@ export function journalFilesIn(directory: string): JournalFile[] {
 
 export function journalFile(directory: string, number: number): JournalFile {
   return { number, path: join(directory, `history-${String(number).padStart(6, '0')}.log`) };
+}
+
+/**
+ * Call it before anything in the directory is changed, even its lock.
+ * @throws NewerFormatError if a later release wrote the directory, or an Error if its history cannot be read
+ */
+export function checkFormat(directory: string): void {
+  if (!existsSync(directory)) return;
+  for (const { path } of journalFilesIn(directory)) readHeader(path);
+}
+
+/** Null if there is no such file. @throws Error if it cannot be read */
+export async function readIfThere(path: string): Promise<Buffer | null> {
+  try {
+    return await readFile(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    // its target may be on a volume that is not mounted yet, and a new file would replace the link
+    if (isNameTaken(path)) throw new Error(`${path} is a link to a file that does not exist`);
+    return null;
+  }
+}
+
+/** As `readIfThere`, for text. Editors on Windows may have added a byte order mark, or saved it as UTF-16. */
+export async function readTextIfThere(path: string): Promise<string | null> {
+  const bytes = await readIfThere(path);
+  if (bytes === null) return null;
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return new TextDecoder('utf-16be').decode(bytes);
+  return new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? 'utf-16le' : 'utf-8').decode(bytes);
+}
+
+/** Renames a file to `….damaged`, or to `….damaged.2` and so on if that exists. Returns the new path. */
+export async function setAside(path: string): Promise<string> {
+  let aside = `${path}.damaged`;
+  for (let number = 2; isNameTaken(aside); number++) aside = `${path}.damaged.${number}`;
+  await rename(path, aside);
+  return aside;
+}
+
+function isNameTaken(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
 /**

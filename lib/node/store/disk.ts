@@ -20,7 +20,12 @@ export class Disk {
   /** @throws Error if the directory cannot be used */
   static async open(options: NodeOptions, stats: Stats, events: JournalFilesEvents): Promise<Disk> {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
-    return new Disk(journal, await MembersFile.open(options.data, (text) => events.onWarning(text, false)));
+    try {
+      return new Disk(journal, await MembersFile.open(options.data, (text) => events.onWarning(text, false)));
+    } catch (error) {
+      await journal?.close();
+      throw error;
+    }
   }
 
   get ports(): Pick<NodePorts, 'journal' | 'savedMembership'> {

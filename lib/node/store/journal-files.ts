@@ -3,8 +3,9 @@
  * record, so it survives a crash of the process. Within a second it is on the disk itself, so a power failure can lose only
  * the last second. After a failed write nothing more is written, because records after a hole could not be read.
  */
-import { close as closeFile, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
-import { rename, stat, unlink } from 'node:fs/promises';
+import { close as closeFile, existsSync, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
+import { stat, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { OptionError } from '../../config/options.js';
 import type { NodeCore } from '../../core/api.js';
@@ -12,11 +13,20 @@ import type { JournalPort, Restored } from '../../core/channel/ports.js';
 import { JournalError } from '../../core/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Stats } from '../stats.js';
-import { type JournalFile, journalFile, journalFilesIn, syncToDisk } from './directory.js';
+import { checkFormat, type JournalFile, journalFile, journalFilesIn, setAside, syncToDisk } from './directory.js';
+import { headerOf, type JournalScope } from './header.js';
+import { Format1Converter } from './legacy.js';
 import { type DirectoryLock, lockDirectory } from './lock.js';
-import { type Damage, frameOf, headerOf, type JournalScope, recordsOf, scopeOf } from './records.js';
+import { MEMBERS_FILE } from './members-file.js';
+import { type Damage, frameOf, readHeader, recordsOf } from './records.js';
 
 const SYNC_INTERVAL_MS = 1_000;
+
+const DAMAGE_TEXTS: Readonly<Record<Damage['kind'], string>> = {
+  torn: 'ends within a record that begins',
+  damaged: 'is unreadable from the record that begins',
+  invalid: 'has an invalid record',
+};
 
 /** Writing has failed. */
 export class HistoryError extends JournalError {
@@ -49,8 +59,7 @@ interface OpenFile extends JournalFile {
 
 export class JournalFiles implements JournalPort {
   readonly #directory: string;
-  /** This node's cluster and number of slots. */
-  readonly #scope: JournalScope;
+  readonly #header: Buffer;
   readonly #events: JournalFilesEvents;
   readonly #stats: JournalFilesStats;
   readonly #lock: DirectoryLock;
@@ -62,10 +71,12 @@ export class JournalFiles implements JournalPort {
   #jobs: Promise<void> = Promise.resolve();
   /** Number of damaged places found when the files were last read. */
   #damagedPlaces = 0;
-  /** Damaged files. When history has been copied to a new file, they are renamed instead of deleted. */
+  /** Files that could not be read whole. When history has been copied to a new file, they are set aside instead of deleted. */
   readonly #damagedFiles = new Set<string>();
+  /** Files that this process has found at its start or written. One that is copied in later stays for the next start. */
+  readonly #knownFiles: Set<string>;
 
-  /** @throws OptionError if the directory is not accessible, in use, or belongs to another cluster */
+  /** @throws OptionError if the directory is not accessible, in use, or belongs to another cluster or a later release */
   static async open(
     directory: string,
     scope: JournalScope,
@@ -74,6 +85,7 @@ export class JournalFiles implements JournalPort {
   ): Promise<JournalFiles> {
     let lock: DirectoryLock | null = null;
     try {
+      checkFormat(directory);
       mkdirSync(directory, { recursive: true });
       lock = await lockDirectory(directory);
       const files = journalFilesIn(directory);
@@ -83,7 +95,8 @@ export class JournalFiles implements JournalPort {
           throw new Error(`${path} ${why}; use another directory, or move the history-*.log files out of this one`);
         stats.diskBytes += statSync(path).size;
       }
-      return new JournalFiles(directory, scope, events, stats, lock, files.at(-1)?.number ?? 0);
+      const header = headerOf(scope, allowsGoingBack(directory, files));
+      return new JournalFiles(directory, header, events, stats, lock, files);
     } catch (error) {
       await lock?.release();
       throw new OptionError('--data', `--data: ${(error as Error).message}`);
@@ -92,18 +105,19 @@ export class JournalFiles implements JournalPort {
 
   private constructor(
     directory: string,
-    scope: JournalScope,
+    header: Buffer,
     events: JournalFilesEvents,
     stats: JournalFilesStats,
     lock: DirectoryLock,
-    lastNumber: number,
+    files: readonly JournalFile[],
   ) {
     this.#directory = directory;
-    this.#scope = scope;
+    this.#header = header;
     this.#events = events;
     this.#stats = stats;
     this.#lock = lock;
-    this.#lastNumber = lastNumber;
+    this.#lastNumber = files.at(-1)?.number ?? 0;
+    this.#knownFiles = new Set(files.map(({ path }) => path));
     this.#timer = setInterval(() => this.#syncIfNeeded(), SYNC_INTERVAL_MS);
     this.#timer.unref();
   }
@@ -111,14 +125,20 @@ export class JournalFiles implements JournalPort {
   /** All records, the oldest file first. Warns of a damaged record, and skips the rest of its file. */
   *records(): Generator<Uint8Array> {
     this.#damagedPlaces = 0;
-    for (const { path } of journalFilesIn(this.#directory)) yield* recordsOf(path, (damage) => this.#onDamage(damage));
+    const converter = new Format1Converter();
+    for (const { path } of journalFilesIn(this.#directory))
+      yield* recordsOf(path, (damage) => this.#onDamage(damage), converter);
   }
 
   /** Loads the history of the previous process into a core that is starting. */
   restore(core: Pick<NodeCore, 'restore'>, now: number): Restored {
     const restored = core.restore(this.records(), now);
-    if (restored.damaged > 0)
-      this.#events.onWarning(`${restored.damaged} records in ${this.#directory} are not valid`, true);
+    if (restored.damaged > 0) {
+      // the core does not say in which files they are
+      for (const path of this.#knownFiles) this.#damagedFiles.add(path);
+      const kept = 'the files that were read are kept as history-*.log.damaged';
+      this.#events.onWarning(`${restored.damaged} records in ${this.#directory} are not valid; ${kept}`, true);
+    }
     return { ...restored, damaged: restored.damaged + this.#damagedPlaces };
   }
 
@@ -138,7 +158,8 @@ export class JournalFiles implements JournalPort {
     const previous = this.#currentFile;
     if (previous !== null) this.#enqueue(() => this.#syncAndClose(previous));
     this.#currentFile = this.#create();
-    this.#write(this.#currentFile, headerOf(this.#scope));
+    this.#knownFiles.add(this.#currentFile.path);
+    this.#write(this.#currentFile, this.#header);
   }
 
   /** Deletes the older files, because the core has written all its history to the new one. */
@@ -237,11 +258,14 @@ export class JournalFiles implements JournalPort {
   async #removeOlderThan({ number }: JournalFile): Promise<void> {
     if (this.#failure !== null) return;
     try {
-      const older = journalFilesIn(this.#directory).filter((file) => file.number < number);
+      const older = journalFilesIn(this.#directory).filter(
+        (file) => file.number < number && this.#knownFiles.has(file.path),
+      );
       for (const { path } of older) {
         const { size } = await stat(path);
-        if (this.#damagedFiles.has(path)) await rename(path, `${path}.damaged`);
+        if (this.#damagedFiles.delete(path)) await setAside(path);
         else await unlink(path);
+        this.#knownFiles.delete(path);
         this.#stats.diskBytes -= size;
       }
     } catch (error) {
@@ -251,17 +275,27 @@ export class JournalFiles implements JournalPort {
 
   // reading
 
-  #onDamage({ path, offset, skippedBytes, isTorn }: Damage): void {
+  #onDamage({ path, offset, skippedBytes, kind }: Damage): void {
     this.#damagedPlaces++;
-    if (!isTorn) this.#damagedFiles.add(path);
-    const how = isTorn ? 'ends within a record that begins' : 'is unreadable from the record that begins';
-    this.#events.onWarning(`${path} ${how} at byte ${offset}: skipping ${skippedBytes} bytes`, !isTorn);
+    this.#damagedFiles.add(path);
+    const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
+    this.#events.onWarning(text, kind !== 'torn');
   }
+}
+
+/**
+ * 1.0.0-rc.1 reads today's records, so a directory that it wrote stays open to it. All others are closed to both older releases,
+ * because 0.1.0 accepts the same headers and would delete the history. Unlike 1.0.0-rc.1, it wrote no file of members.
+ */
+function allowsGoingBack(directory: string, files: readonly JournalFile[]): boolean {
+  const headers = files.flatMap(({ path }) => readHeader(path) ?? []);
+  const hasMembers = existsSync(join(directory, MEMBERS_FILE));
+  return hasMembers && headers.length > 0 && headers.every(({ admitsOldReleases }) => admitsOldReleases);
 }
 
 /** Why the history in a file cannot be used by this node; '' if it can. */
 function mismatchOf(path: string, scope: JournalScope): string {
-  const found = scopeOf(path);
+  const found = readHeader(path);
   // a file without a readable header is reported when it is read
   if (found === null) return '';
   if (found.cluster !== scope.cluster)

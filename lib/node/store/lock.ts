@@ -4,6 +4,7 @@
  * ends, and the next process deletes the file of the socket.
  */
 import { createHash, randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { readdir, realpath, unlink } from 'node:fs/promises';
 import { connect, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -22,6 +23,10 @@ export interface DirectoryLock {
 
 /** @throws Error if another process has locked it */
 export async function lockDirectory(directory: string): Promise<DirectoryLock> {
+  // 0.1.0 and the first 1.0.0-rc.1 listen on a socket with a fixed name
+  const oldLock = join(directory, 'lock');
+  if (Buffer.byteLength(oldLock) <= PATH_BYTES_MAX && existsSync(oldLock) && (await isInUse(oldLock)))
+    throw new LockedError(directory);
   const prefix = join(directory, 'lock-');
   try {
     if (Buffer.byteLength(socketPath(prefix)) <= PATH_BYTES_MAX) return await lockAt(prefix, directory);
@@ -33,7 +38,11 @@ export async function lockDirectory(directory: string): Promise<DirectoryLock> {
   return lockAt(join(tmpdir(), `halod-${name.digest('hex').slice(0, 16)}-`), directory);
 }
 
-class LockedError extends Error {}
+class LockedError extends Error {
+  constructor(directory: string) {
+    super(`${directory} is used by another process`);
+  }
+}
 
 function socketPath(prefix: string): string {
   return `${prefix}${randomBytes(4).toString('hex')}`;
@@ -52,7 +61,7 @@ async function lockAt(prefix: string, directory: string): Promise<DirectoryLock>
     await release();
     await pause(Math.random() * RETRY_MAX_MS);
   }
-  throw new LockedError(`${directory} is used by another process`);
+  throw new LockedError(directory);
 }
 
 function listen(server: Server, path: string): Promise<void> {
@@ -65,9 +74,9 @@ function listen(server: Server, path: string): Promise<void> {
 
 /** Also deletes the sockets of ended processes. */
 async function isUsedByOther(prefix: string, own: string): Promise<boolean> {
-  for (const name of await readdir(dirname(prefix))) {
-    const path = join(dirname(prefix), name);
-    if (!name.startsWith(basename(prefix)) || path === own) continue;
+  for (const entry of await readdir(dirname(prefix), { withFileTypes: true })) {
+    const path = join(dirname(prefix), entry.name);
+    if (!entry.name.startsWith(basename(prefix)) || !entry.isSocket() || path === own) continue;
     if (await isInUse(path)) return true;
     await unlink(path).catch(() => undefined);
   }

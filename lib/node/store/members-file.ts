@@ -2,10 +2,11 @@
  * The file `members` in the directory of `--data`: the members of the cluster, and whether this node has left it. From it, the
  * first node that is back after an outage knows which others to wait for. Without `--data` this is lost when the process ends.
  */
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeSavedMembership, encodeSavedMembership, type SavedMembership } from '../../core/membership/memory.js';
-import { writeAtomically } from './directory.js';
+import { readIfThere, setAside, writeAtomically } from './directory.js';
+
+export const MEMBERS_FILE = 'members';
 
 export class MembersFile {
   readonly #path: string;
@@ -19,15 +20,16 @@ export class MembersFile {
     this.#warn = warn;
   }
 
-  /** `directory` is '' without `--data`. */
+  /** `directory` is '' without `--data`. @throws Error if the file can neither be read nor set aside */
   static async open(directory: string, warn: (text: string) => void): Promise<MembersFile> {
     if (directory === '') return new MembersFile('', null, warn);
-    const path = join(directory, 'members');
+    const path = join(directory, MEMBERS_FILE);
     try {
-      return new MembersFile(path, decodeSavedMembership(await readFile(path)), warn);
+      const bytes = await readIfThere(path);
+      return new MembersFile(path, bytes && decodeSavedMembership(bytes), warn);
     } catch (error) {
-      const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-      if (!isMissing) warn(`could not read ${path}, starting without it: ${(error as Error).message}`);
+      const aside = await setAside(path);
+      warn(`could not read ${path}, starting without it: ${(error as Error).message}; it is kept as ${aside}`);
       return new MembersFile(path, null, warn);
     }
   }

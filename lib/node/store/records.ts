@@ -1,29 +1,27 @@
 /**
  * The format of records in a file: the length of the payload, the CRC-32 of that length, the CRC-32 of the payload, 4
  * bytes each in little-endian order, then the payload. The length's own checksum distinguishes a damaged length from a record
- * that was cut off. The first record is a header. Reading ends at the first damaged record, because later ones may depend
- * on it.
+ * that was cut off. The first record is a header (header.ts). Reading ends at the first damaged record, because later ones
+ * may depend on it.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { LIMITS } from '../../wire/limits.js';
+import { type Header, parseHeader } from './header.js';
+import { Format1Converter, isFormat1 } from './legacy.js';
 
 /** Where the damage in a file begins. */
 export interface Damage {
   readonly path: string;
   readonly offset: number;
   readonly skippedBytes: number;
-  /** The file ends within a record, because the process or the machine crashed during a write. */
-  readonly isTorn: boolean;
+  /**
+   * `torn`: the file ends within a record, because the process or the machine crashed during a write. `damaged`: a checksum is
+   * wrong, or the disk returned an error. `invalid`: a record of an earlier format could not be converted whole.
+   */
+  readonly kind: 'torn' | 'damaged' | 'invalid';
 }
 
-/** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
-export interface JournalScope {
-  readonly cluster: string;
-  readonly slots: number;
-}
-
-const FORMAT = 1;
 /** The length and two checksums before each payload. */
 const PREFIX_BYTES = 12;
 const BUFFER_BYTES = 1024 * 1024;
@@ -37,38 +35,28 @@ export function frameOf(payload: Uint8Array): Buffer {
   return frame;
 }
 
-export function headerOf({ cluster, slots }: JournalScope): Buffer {
-  return Buffer.from(JSON.stringify({ halod: 'history', format: FORMAT, cluster, slots }));
-}
-
 /**
- * Reads the cluster and the number of slots from the header of a file; null if the header is damaged.
- * @throws Error if the file cannot be read, or is of another format
+ * The header of a file; null if it is damaged.
+ * @throws NewerFormatError, or an Error if the file cannot be read
  */
-export function scopeOf(path: string): JournalScope | null {
+export function readHeader(path: string): Header | null {
   const fd = openSync(path, 'r');
   try {
-    const reader = new RecordReader(fd);
-    const header = reader.next();
-    return typeof header === 'string' ? null : readHeader(header);
+    const record = new RecordReader(fd).next();
+    return typeof record === 'string' ? null : parseHeader(record, path);
   } finally {
     closeSync(fd);
   }
 }
 
-function readHeader(payload: Uint8Array): JournalScope | null {
-  try {
-    const header = JSON.parse(Buffer.from(payload).toString()) as Record<string, unknown>;
-    if (header['halod'] !== 'history') return null;
-    if (header['format'] === FORMAT) return header as unknown as JournalScope;
-  } catch {
-    return null;
-  }
-  throw new Error('it was written by another version of halod');
-}
-
-/** Removes the header from a backup that arrives in pieces, so that it can be appended to another one. */
-export async function* withoutHeader(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+/**
+ * Passes on a backup that arrives in pieces, but its header only if `keepsHeader` says so. Without the header it can be
+ * appended to another backup.
+ */
+export async function* filterHeader(
+  pieces: AsyncIterable<Uint8Array>,
+  keepsHeader: (header: Uint8Array) => boolean,
+): AsyncGenerator<Uint8Array> {
   let start = Buffer.alloc(0);
   let isPastHeader = false;
   for await (const piece of pieces) {
@@ -77,30 +65,44 @@ export async function* withoutHeader(pieces: AsyncIterable<Uint8Array>): AsyncGe
       start = Buffer.concat([start, piece]);
       const end = start.length < PREFIX_BYTES ? Number.POSITIVE_INFINITY : PREFIX_BYTES + start.readUInt32LE(0);
       isPastHeader = start.length >= end;
-      if (start.length > end) yield start.subarray(end);
+      if (isPastHeader) yield keepsHeader(start.subarray(PREFIX_BYTES, end)) ? start : start.subarray(end);
     }
   }
 }
 
-/** Every record after the header, each with its own copy of the bytes. Ends at the first damage, and reports it to `onDamage`. */
-export function* recordsOf(path: string, onDamage: (damage: Damage) => void): Generator<Uint8Array> {
+/**
+ * Every record after the header, in today's format, each with its own copy of the bytes. Ends where the file is torn or damaged.
+ * All files of a directory share one `converter`.
+ */
+export function* recordsOf(
+  path: string,
+  onDamage: (damage: Damage) => void,
+  converter = new Format1Converter(),
+): Generator<Uint8Array> {
   let fd: number;
   try {
     fd = openSync(path, 'r');
   } catch (error) {
     // the file was deleted after the directory was read
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return;
-    return onDamage({ path, offset: 0, skippedBytes: 0, isTorn: false });
+    return onDamage({ path, offset: 0, skippedBytes: 0, kind: 'damaged' });
   }
   try {
     const reader = new RecordReader(fd);
-    for (let isHeader = true; ; isHeader = false) {
+    for (let header: Header | null = null; ; ) {
       const { offset } = reader;
       const record = reader.next();
       if (record === 'end') return;
-      if (typeof record === 'string' || (isHeader && readHeader(record) === null))
-        return onDamage({ path, offset, skippedBytes: reader.size - offset, isTorn: record === 'torn' });
-      if (!isHeader) yield new Uint8Array(record);
+      if (typeof record === 'string')
+        return onDamage({ path, offset, skippedBytes: reader.size - offset, kind: record });
+      if (header === null) {
+        header = parseHeader(record, path);
+        if (header === null) return onDamage({ path, offset, skippedBytes: reader.size, kind: 'damaged' });
+      } else if (header.records === null && isFormat1(record)) {
+        const { converted, isWhole } = converter.convert(record);
+        if (!isWhole) onDamage({ path, offset, skippedBytes: reader.offset - offset, kind: 'invalid' });
+        yield converted;
+      } else yield new Uint8Array(record);
     }
   } finally {
     closeSync(fd);

@@ -1,0 +1,57 @@
+/**
+ * The first record of a history file or a backup: JSON that says whose history follows, and in which format. It also stands
+ * for the other files of its directory. CONTRIBUTING.md lists the formats.
+ */
+import { VERSION } from '../version.js';
+
+/** The format that this release writes. It is independent of the versions of the protocol between nodes. */
+export const FORMAT = 2;
+/** Releases up to 1.0.0-rc.1 read only the field `format`. They write this value, and refuse any other. */
+const OLD_MARK = 1;
+
+/** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
+export interface JournalScope {
+  readonly cluster: string;
+  readonly slots: number;
+}
+
+export interface Header extends JournalScope {
+  /** The format of the records. Null up to 1.0.0-rc.1, where it is 1 or 2, and only the records themselves tell which. */
+  readonly records: number | null;
+  /** Releases up to 1.0.0-rc.1 do not refuse the file. */
+  readonly admitsOldReleases: boolean;
+}
+
+export class NewerFormatError extends Error {
+  override readonly name = 'NewerFormatError';
+  readonly code = 'newer-format';
+
+  constructor(source: string, format: unknown, release: unknown) {
+    const writer = typeof release === 'string' && release !== VERSION ? `halod ${release}` : 'a later release of halod';
+    super(
+      `${source} was written by ${writer} in format ${JSON.stringify(format)}, and this is halod ${VERSION}, ` +
+        `which reads formats 1 to ${FORMAT}; use that release or a later one`,
+    );
+  }
+}
+
+export function headerOf({ cluster, slots }: JournalScope, admitsOldReleases = false): Buffer {
+  const format = admitsOldReleases ? OLD_MARK : FORMAT;
+  return Buffer.from(JSON.stringify({ halod: 'history', format, records: FORMAT, release: VERSION, cluster, slots }));
+}
+
+/** Null if the record is not a header. `source` names the file in the error. @throws NewerFormatError */
+export function parseHeader(record: Uint8Array, source: string): Header | null {
+  let fields: Record<string, unknown> | null;
+  try {
+    fields = JSON.parse(Buffer.from(record).toString());
+  } catch {
+    return null;
+  }
+  if (fields?.['halod'] !== 'history') return null;
+  const { format = null, records = null, release, cluster, slots } = fields;
+  for (const version of [records ?? format, format])
+    if (typeof version !== 'number' || version < 1 || version > FORMAT)
+      throw new NewerFormatError(source, version, release);
+  return { cluster, slots, records, admitsOldReleases: format === OLD_MARK } as Header;
+}
