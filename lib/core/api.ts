@@ -31,6 +31,13 @@ export interface SessionHandle extends ClientAccess {
   onClosed(now: number): void;
 }
 
+export interface QueryOptions {
+  /** Called before each step. If it returns false, because the reader has used up its quota or left, the answer is `too-many`. */
+  readonly mayContinue?: () => boolean;
+  /** The caller subscribes next, and learns there whether entries that the owner still searches for are lost. */
+  readonly ignoresSearch?: boolean;
+}
+
 export interface HistoryResult {
   readonly entries: readonly Entry[];
   /** From where the next call continues. */
@@ -138,17 +145,14 @@ export interface NodeCore {
    * error.
    */
   publish(request: AppendRequest, now: number): void;
-  /**
-   * Reads up to `limit` messages, in steps. `mayContinue` is called before each; once it returns false, because the reader has
-   * used up its quota or is gone, the answer is `too-many`.
-   */
+  /** Reads up to `limit` messages, in steps. */
   history(
     channel: string,
     after: After,
     limit: number,
     answer: ResultCallback<HistoryResult>,
     now: number,
-    mayContinue?: () => boolean,
+    options?: QueryOptions,
   ): void;
   /** From now on emits all presence events of the channels that this node owns. `emit` must not call the core. */
   observePresence(emit: (event: PresenceEvent) => void, now: number): void;

@@ -122,7 +122,7 @@ export class Parts {
     this.channels = this.#createChannels(isFirstNode);
     const { store, copies } = this.channels;
     this.lostLogs = new LostLogs(store, copies, isFirstNode);
-    this.localReads = new LocalReads(store, copies, this.lostLogs);
+    this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
     this.handover = new Handover(store, copies, (now) => this.clock.at(now));
     this.remoteReads = new RemoteReads((to, message) => this.network.sendRouting(to, message));
     const feedPorts = this.#feedPorts();
@@ -212,6 +212,7 @@ export class Parts {
       slotOf: (channel) => this.placement.slotOf(channel),
       ownerOf: (slot: Slot) => this.placement.table.ownerOf(slot),
       serves: (slot) => this.channels.serves(slot),
+      isReadable: (channel) => this.channels.isReadable(channel),
       read: (...args) => this.localReads.read(...args),
       head: (channel) => this.localReads.head(channel),
       hasEnded: (channel) => this.channels.store.channel(channel)?.hasDeliveredEnd ?? false,
@@ -237,8 +238,8 @@ export class Parts {
   #createQueries(feedPorts: FeedPorts): HistoryQueries {
     return new HistoryQueries({
       ...feedPorts,
-      latest: (...args) => this.localReads.latest(...args),
-      deliveryCheck: (channel) => this.localReads.deliveryCheck(channel),
+      localReads: this.localReads,
+      isShort: () => this.channels.copies.refusesPublishes,
     });
   }
 

@@ -31,7 +31,7 @@ export function readHistory(
       answer(result);
     };
     const mayContinue = (): boolean => !areInDebt(quotas);
-    context.core.history(channel, after, limit, chargeAndAnswer, context.now(), mayContinue);
+    context.core.history(channel, after, limit, chargeAndAnswer, context.now(), { mayContinue });
   });
 }
 

@@ -245,6 +245,12 @@ export class EntryReader {
     return kind === 'end' || kind === 'failure';
   }
 
+  /** It ends its channel, and the app gets no message for it: see `hasContent`. */
+  get isEndWithoutContent(): boolean {
+    const { kind } = this;
+    return kind === 'failure' || (kind === 'end' && this.data === 'null');
+  }
+
   /** This message deletes earlier ones. */
   get isDeletion(): boolean {
     return (this.#flags & HAS_KIND) !== 0 && this.kind === 'deletion';

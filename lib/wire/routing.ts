@@ -39,11 +39,11 @@ export type RoutingMessage =
   | { type: 'feed-gap'; channel: string; streamId: number; reason: GapReason; position: string }
   /** Readers now have everything up to this position, although no message was sent, for example because it was a duplicate. */
   | { type: 'feed-position'; channel: string; streamId: number; position: string }
-  /** The sender does not own the channel, or no longer does, so ask the owner. */
+  /** The sender does not own the channel, or cannot read it yet, so ask again. */
   | { type: 'feed-end'; channel: string; streamId: number }
-  /** `after` as in after.ts; '' for the latest messages. */
-  | { type: 'read'; req: number; channel: string; after: string; limit: number }
-  /** `owner` false: the sender does not own the channel, so ask another node. Otherwise see `ReadResult` in core/history. */
+  /** `after` as in after.ts; '' for the latest messages. `waitedMs`: see `ReadRequest` in core/history; older nodes ignore it. */
+  | { type: 'read'; req: number; channel: string; after: string; limit: number; waitedMs?: number | undefined }
+  /** `owner` false: the sender does not own the channel, or cannot read it yet, so ask again. Otherwise see `ReadResult` in core/history. */
   | {
       type: 'read-answer';
       req: number;
@@ -91,7 +91,7 @@ export function encodeRouting(m: RoutingMessage): EncodedMessage {
     case 'feed-end':
       return [50, m.channel, m.streamId];
     case 'read':
-      return [51, m.req, m.channel, m.after, m.limit];
+      return [51, m.req, m.channel, m.after, m.limit, ...(m.waitedMs === undefined ? [] : [m.waitedMs])];
     case 'read-answer':
       return [
         52,
@@ -182,6 +182,7 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         channel: text(e[2], LIMITS.channelBytesMax),
         after: position(e[3]),
         limit: uint(e[4]),
+        ...(e.length > 5 ? { waitedMs: uint(e[5]) } : {}),
       };
     case 52: {
       const channel = text(e[2], LIMITS.channelBytesMax);

@@ -118,7 +118,8 @@ export class ScriptedCluster {
     wait: (time) => this.#wait(Number.parseInt(time!, 10)),
     /** history NODE: the messages that the node holds. */
     history: (node) => {
-      const { entries } = this.#nodes.get(node!)!.reads.latest(CHANNEL, 100);
+      const entries = this.#nodes.get(node!)!.reads.latest(CHANNEL, 100)?.entries;
+      if (entries === undefined) return this.#say(`${node} cannot say`);
       this.#say(`${node} has ${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}`);
     },
     /**
@@ -128,7 +129,8 @@ export class ScriptedCluster {
     read: (node, position) => {
       const named = position!.replace(/[A-Z](?=\.)/g, (name) => this.#idOf(name));
       const after = position === 'start' ? 'start' : parsePosition(position === 'on' ? this.position : named);
-      const result = this.#nodes.get(node!)!.reads.read(CHANNEL, after, 100, this.#now);
+      const result = this.#nodes.get(node!)!.reads.read(CHANNEL, { after, limit: 100 }, this.#now);
+      if (result === null) return this.#say(`${node} cannot say`);
       const { gap, entries, isSearching } = result;
       this.position = formatPosition(result.position);
       if (gap !== null) this.#say(`a gap (${gap.reason}) up to ${this.#textOf(gap.position)}`);
@@ -175,7 +177,7 @@ export class ScriptedCluster {
     const channels = new Channels(options, self, this.#portsOf(name, journal));
     const { store, copies } = channels;
     const isFounder = false;
-    const reads = new LocalReads(store, copies, new LostLogs(store, copies, isFounder));
+    const reads = new LocalReads(channels, new LostLogs(store, copies, isFounder), { at: (now) => now });
     this.#nodes.set(name, { channels, reads, generation, isUp: true, journal });
     if (previous !== undefined) channels.restore(previous.journal, this.#now);
   }

@@ -21,6 +21,7 @@ import {
 import { SeededRandom } from '../../lib/sim/world-random.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
 import { positionAfter } from '../../lib/wire/entry.js';
+import type { MessageKind } from '../../lib/wire/message-kind.js';
 
 export interface TestNode {
   readonly index: number;
@@ -189,7 +190,13 @@ export class TestCluster {
   }
 
   /** `result` is undefined until the core has answered. */
-  publish(node: TestNode, channel: string, data: unknown, id?: string): { result: AppendResult | undefined } {
+  publish(
+    node: TestNode,
+    channel: string,
+    data: unknown,
+    id?: string,
+    kind?: MessageKind,
+  ): { result: AppendResult | undefined } {
     const out: { result: AppendResult | undefined } = { result: undefined };
     const request = {
       channel,
@@ -198,6 +205,7 @@ export class TestCluster {
       publisher: '',
       seq: 0,
       data: JSON.stringify(data),
+      kind,
       firstTriedAt: this.now,
       done: (result: AppendResult) => {
         out.result = result;

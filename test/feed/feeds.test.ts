@@ -64,7 +64,8 @@ class FeedHarness {
       slotOf: () => 0,
       ownerOf: () => this.owner,
       serves: () => this.owner === ME,
-      read: (_channel, after) => this.#read(after as Position | 'start'),
+      isReadable: () => this.owner === ME,
+      read: (_channel, { after }) => this.#read(after as Position | 'start'),
       head: () => this.#head(),
       hasEnded: () => this.stored.at(-1)?.kind !== undefined,
     };

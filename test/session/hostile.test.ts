@@ -90,7 +90,7 @@ test('history is not read for a client that has left or used up its quota', (t) 
     const answer: Parameters<typeof core.history>[3] = (result) => {
       code = result.ok ? 'read' : result.error.code;
     };
-    core.history('room', 'start', 10, answer, cluster.now, () => mayContinue);
+    core.history('room', 'start', 10, answer, cluster.now, { mayContinue: () => mayContinue });
     cluster.run(100);
     return code;
   };

@@ -109,7 +109,7 @@ export class Channel {
     return this.#endStamp > this.#removedStamp;
   }
 
-  /** Whether readers can already get the message that ended the channel. A new owner first has to commit it again. */
+  /** Whether readers can already get the message that ended the channel. */
   get hasDeliveredEnd(): boolean {
     return this.hasEnded && this.#endStamp <= this.#deliveredStamp;
   }

@@ -140,7 +140,7 @@ export class Channels {
         return this.#receiver.onAsk(peer, m, hasSameTable, now);
       case 'inventory':
         this.#receiver.onHeld(peer, m.held, now);
-        return this.#takeover.onInventory(peer, m.request, now);
+        return this.#takeover.onInventory(peer, m.request, m.held, now);
       default:
         m satisfies never;
     }
@@ -168,6 +168,15 @@ export class Channels {
   /** This node owns the slot, accepts publishes to it, and delivers its messages. */
   serves(slot: Slot): boolean {
     return this.copies.role(slot) === ROLE.serving;
+  }
+
+  /**
+   * Whether this node can tell readers what the channel holds and where it ends. A new owner cannot, until it has received and
+   * delivered what earlier owners stored: their publishers may have got an answer.
+   */
+  isReadable(channel: string): boolean {
+    const slot = this.#ports.slotOf(channel);
+    return this.serves(slot) && this.store.channel(channel)?.isBehind !== true && !this.#takeover.awaitsEntries(slot);
   }
 
   /** Whether this node holds the log up to `s`, in its journal too. If so, it may answer the publisher. */
@@ -198,6 +207,7 @@ export class Channels {
       this.#retentionAt = now + RETENTION_INTERVAL_MS;
       this.#retention.sweep(now, RETENTION_INTERVAL_MS);
       this.store.tick(now);
+      this.#takeover.forgetAwaited(now);
       if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
     }
     if (now >= this.#syncAt) {

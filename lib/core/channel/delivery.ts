@@ -106,7 +106,7 @@ export class Delivery {
   /** Commits what enough nodes hold by now, and delivers it. */
   advance(now: number): void {
     for (const log of this.#toRecheck) {
-      if (!log.slot.isServed || !log.commit(this.#copies.requiredHolders)) continue;
+      if (!log.slot.isServed || !log.commit(this.#copies.requiredHolders, this.#copies.self.id)) continue;
       if (log.pending !== null) this.#deliverPending(log, now);
       for (const channel of log.slot.channels) if (channel.isBehind) this.#behind.add(channel);
     }

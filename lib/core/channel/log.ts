@@ -3,7 +3,7 @@
  * entries are numbered without holes, and the copies of two nodes never conflict. This node holds all entries up to `end`,
  * except for those that retention removed.
  */
-import type { LogId } from '../../wire/ids.js';
+import type { LogId, NodeId } from '../../wire/ids.js';
 import type { Run } from '../../wire/push.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { InvariantBroken } from '../errors.js';
@@ -56,7 +56,7 @@ export class SlotLog {
     return this.#end;
   }
 
-  /** Entries up to here are committed. Only valid while this node owns the slot. */
+  /** Entries up to here are known to be committed. It only advances while this node serves the slot. */
   get committed(): number {
     return this.#committed;
   }
@@ -150,16 +150,13 @@ export class SlotLog {
   }
 
   /** Commits the entries that `required` nodes hold (R2). Returns false if all of them were committed before. */
-  commit(required: number): boolean {
-    const upto = this.heldByAtLeast(required);
+  commit(required: number, self: NodeId): boolean {
+    // the writer held each entry when it sent it, so two nodes have held what this node has of another node's log
+    const isReceived = this.#writer?.node !== self;
+    const upto = isReceived && required <= 2 ? this.#end : this.heldByAtLeast(required);
     if (upto <= this.#committed) return false;
     this.#committed = upto;
     return true;
-  }
-
-  /** For a new owner, which first has to learn which entries other nodes hold. */
-  resetCommitted(): void {
-    this.#committed = 0;
   }
 
   /** The last entry up to which at least `required` nodes hold the log, including this one. */

@@ -4,6 +4,7 @@
  * that it considers the owner (rule R3 in README.md). Asking only makes refused publishes and waiting readers rarer.
  */
 import type { Slot } from '../../wire/ids.js';
+import type { HeldLog } from '../../wire/replication.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Owner } from './owner.js';
@@ -19,6 +20,12 @@ interface Round {
   readonly deadline: number;
 }
 
+/** A peer holds more of a log than this node, and sends it until `until`. */
+interface Awaited extends HeldLog {
+  readonly peer: Peer;
+  readonly until: number;
+}
+
 export class Takeover {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
@@ -29,6 +36,7 @@ export class Takeover {
   /** Slots that were gained a moment ago. The peers are asked only at `#askAt`, because the table may soon change back. */
   #gained: Slot[] = [];
   #askAt = Number.POSITIVE_INFINITY;
+  readonly #awaited = new Map<Slot, Awaited[]>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: ChannelsPorts) {
     this.#store = store;
@@ -96,9 +104,32 @@ export class Takeover {
   }
 
   /** The peer has answered. The entries that this node lacked have arrived, or are on their way. */
-  onInventory(peer: Peer, request: number, now: number): void {
+  onInventory(peer: Peer, request: number, held: readonly HeldLog[], now: number): void {
+    // request 0 is not from a takeover
+    if (request === 0) return;
+    const until = now + this.#store.options.extraCopyMs;
+    for (const log of held) {
+      if (this.#copies.role(log.slot) === ROLE.none || !this.#lacks(log)) continue;
+      this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
+    }
     const round = this.#rounds.get(request);
     if (round?.waitingFor.delete(peer) && round.waitingFor.size === 0) this.#endRound(round, now);
+  }
+
+  /** Whether entries of the slot that a peer has listed are still on their way. */
+  awaitsEntries(slot: Slot): boolean {
+    return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#lacks(log)) ?? false;
+  }
+
+  /** Stops waiting for entries that have arrived, or have taken too long. */
+  forgetAwaited(now: number): void {
+    for (const [slot, logs] of this.#awaited) {
+      if (now >= logs.at(-1)!.until || !this.awaitsEntries(slot)) this.#awaited.delete(slot);
+    }
+  }
+
+  #lacks({ slot, logId, heldUpTo }: HeldLog): boolean {
+    return heldUpTo > (this.#store.log(slot, logId)?.end ?? this.#store.forgottenEnd(slot, logId) ?? 0);
   }
 
   /** Asks the peer again, because its answer may have been lost with its old link. */
@@ -127,10 +158,7 @@ export class Takeover {
         this.#store.checkLimit(channel);
         this.#delivery.onServed(channel);
       }
-      for (const log of slot.logs) {
-        log.resetCommitted();
-        this.#delivery.recheckCommit(log);
-      }
+      for (const log of slot.logs) this.#delivery.recheckCommit(log);
       this.#copies.replicateSlot(slot, now);
     }
     if (slots.length > 0) this.#ports.ownershipChanged(slots, [], now);

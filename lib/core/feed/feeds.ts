@@ -3,7 +3,6 @@
  * new owner, from the feed's position (`cursor`). Invariant: the next message of a live reader comes directly after that
  * position, or the reader gets a gap notice first.
  */
-import type { StartWord } from '../../wire/after.js';
 import type { EphemeralMessage } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -17,7 +16,7 @@ import {
   parsePosition,
 } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { ReadResult } from '../history/local-reads.js';
+import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { Feed, LOCAL } from './feed.js';
@@ -32,6 +31,8 @@ export const FEED_TIMES = {
   answerMs: 2_000,
   /** How long a reader waits for the owner to get entries that the feed's live readers already have. */
   ownerBehindMs: 2_000,
+  /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
+  startWaitMs: 1_500,
 } as const;
 
 type FeedMessage = Extract<
@@ -67,6 +68,7 @@ export class Feeds {
       this.#feeds.set(reader.channel, feed);
     }
     reader.state = 'waiting';
+    reader.attachedAt = now;
     feed.addLagging(reader);
     if (feed.isEstablished) this.#catchUp(feed, reader, now);
     else this.#open(feed, now);
@@ -147,6 +149,7 @@ export class Feeds {
       const { upstream } = feed;
       if ((upstream.kind !== 'remote' && upstream.kind !== 'requested') || upstream.node !== peer) continue;
       feed.upstream = { kind: 'none', retryAt: now, backoffMs: 0 };
+      feed.interruptedAt = now;
       this.#toRevisit.add(feed);
     }
   }
@@ -163,7 +166,8 @@ export class Feeds {
         feed.upstream = { kind: 'remote', node: from, streamId: m.streamId, received: 0 };
         feed.mayHaveDuplicates = feed.liveReaders.length > 0 && (feed.mayHaveDuplicates || feed.lastOwner !== from);
         feed.lastOwner = from;
-        feed.hasEnded = m.hasEnded === true;
+        // live readers continue from their position, and the entries that follow it say whether the channel begins again
+        if (m.hasEnded || feed.liveReaders.length === 0) feed.hasEnded = m.hasEnded === true;
         this.#catchUpAll(feed, now);
         return;
       case 'feed-entries':
@@ -235,6 +239,7 @@ export class Feeds {
     if (!isServedHere && (upstream.kind === 'remote' || upstream.kind === 'requested') && upstream.node === owner)
       return;
     if (upstream.kind === 'remote' || upstream.kind === 'requested') this.#cancelUpstream(feed);
+    feed.interruptedAt = now;
     this.#open(feed, now);
   }
 
@@ -278,6 +283,7 @@ export class Feeds {
     const nextBackoffMs = Math.min(Math.max(backoffMs * 2, FEED_TIMES.retryMs), FEED_TIMES.retryMsMax);
     this.#cancelUpstream(feed);
     feed.upstream = { kind: 'none', retryAt: now + backoffMs, backoffMs: nextBackoffMs };
+    feed.interruptedAt = now;
     this.#toRevisit.add(feed);
   }
 
@@ -304,16 +310,22 @@ export class Feeds {
 
   #catchUp(feed: Feed, reader: FeedReader, now: number): void {
     if (!feed.isEstablished || reader.state === 'live' || reader.state === 'gone') return;
-    if (reader.after === 'now') return this.#startAtHead(feed, reader);
+    if (this.#mayStartAtHead(feed, reader)) return this.#startAtHead(feed, reader);
     reader.state = 'catching';
     if (feed.upstream.kind === 'remote') return this.#readFromOwner(feed, reader, feed.upstream.node, now);
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
-      const after = reader.after as Exclude<StartWord, 'now'> | Position;
-      const result = this.#ports.read(feed.channel, after, LIMITS.catchUpReadMax, now);
+      const result = this.#ports.read(feed.channel, nextRead(reader, now), now);
+      if (result === null) break;
       this.#onRead(feed, reader, result, true, now);
-      if ((reader.state as FeedReader['state']) === 'live' || result.complete) return;
+      if ((reader.state as FeedReader['state']) !== 'catching' || (result.complete && result.isSearching)) return;
     }
     this.#toRevisit.add(feed);
+  }
+
+  /** A reader from `now` that had to wait asks the owner where it starts, so that it gets what was published meanwhile. */
+  #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
+    if (reader.after !== 'now' || reader.state !== 'waiting' || reader.attachedAt <= feed.interruptedAt) return false;
+    return feed.upstream.kind === 'remote' || this.#ports.isReadable(feed.channel);
   }
 
   #startAtHead(feed: Feed, reader: FeedReader): void {
@@ -328,7 +340,7 @@ export class Feeds {
     const onEnd = (result: ReadResult | null, endedAt: number): void =>
       this.#onRemoteRead(feed, reader, node, result, endedAt);
     const { remoteReads } = this.#ports;
-    reader.pendingRead = remoteReads.read(node, feed.channel, reader.after, LIMITS.catchUpReadMax, onEnd, now);
+    reader.pendingRead = remoteReads.read(node, feed.channel, nextRead(reader, now), onEnd, now);
   }
 
   /**
@@ -336,9 +348,12 @@ export class Feeds {
    * `result.isSearching`, the owner may still lack entries.
    */
   #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean, now: number): void {
-    const from = typeof reader.after === 'string' ? result.position : reader.after;
-    const isAtHead = result.complete && result.entries.length === 0 && !result.isSearching;
-    this.#confirmStart(reader, from, result.gap === null && !result.isSearching, isAtHead && feed.hasEnded);
+    if (typeof reader.after === 'string' && reader.after !== 'start') {
+      // the owner has only said where `now` or `last-50` is
+      reader.after = result.position;
+      return;
+    }
+    this.#confirmStartByRead(feed, reader, result, now);
     if (result.gap !== null) reader.onGap(result.gap);
     const had: Position = typeof reader.after === 'string' ? EMPTY_POSITION : reader.after;
     for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(had, result.entries[i]!);
@@ -377,9 +392,31 @@ export class Feeds {
     this.#open(feed, now);
   }
 
+  /** While the owner searches for entries, it cannot tell whether the reader is at the end of a channel that has ended. */
+  #confirmStartByRead(feed: Feed, reader: FeedReader, result: ReadResult, now: number): void {
+    const { gap, entries, complete, isSearching } = result;
+    const from = typeof reader.after === 'string' ? result.position : reader.after;
+    const isAtEnd = complete && entries.length === 0 && !isSearching && feed.hasEnded;
+    if (reader.hasStarted) {
+      if (reader.mayBeAtEnd && isAtEnd) reader.onStart(formatPosition(from), gap === null, true);
+      reader.mayBeAtEnd &&= isSearching && entries.length === 0;
+      return;
+    }
+    const isUndecided = isSearching && entries.length === 0 && gap === null;
+    if (isUndecided && now - Math.max(reader.attachedAt, feed.interruptedAt) < FEED_TIMES.startWaitMs) return;
+    // a second `feed-start` would reset the peer's count of entries
+    reader.mayBeAtEnd = isUndecided && !reader.isPeer;
+    this.#confirmStart(reader, from, gap === null && !isSearching, isAtEnd);
+  }
+
   #confirmStart(reader: FeedReader, position: Position, recovered: boolean, hasEnded: boolean): void {
     if (reader.hasStarted) return;
     reader.hasStarted = true;
     reader.onStart(formatPosition(position), recovered, hasEnded);
   }
+}
+
+function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {
+  const limit = LIMITS.catchUpReadMax;
+  return after === 'now' ? { after, limit, waitedMs: Math.ceil(now - attachedAt) } : { after, limit };
 }

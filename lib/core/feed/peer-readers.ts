@@ -98,7 +98,7 @@ export class PeerReaders {
 
   onInterest(from: NodeId, m: Interest, now: number): void {
     this.#detach(from, m.channel);
-    if (!this.ports.serves(this.ports.slotOf(m.channel))) {
+    if (!this.ports.isReadable(m.channel)) {
       this.ports.send(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
       return;
     }

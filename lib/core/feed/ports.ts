@@ -1,9 +1,8 @@
 /** What feeds need from the rest of the node. */
-import type { StartWord } from '../../wire/after.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { Position } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { ReadResult } from '../history/local-reads.js';
+import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import type { RemoteReads } from '../history/remote-reads.js';
 
 export interface FeedPorts {
@@ -15,8 +14,10 @@ export interface FeedPorts {
   ownerOf(slot: Slot): NodeId | undefined;
   /** Whether this node owns the slot and has taken it over. */
   serves(slot: Slot): boolean;
-  /** Reads a channel that this node serves. */
-  read(channel: string, after: Exclude<StartWord, 'now'> | Position, limit: number, now: number): ReadResult;
+  /** Whether this node serves the channel, and knows what it holds and where it ends. */
+  isReadable(channel: string): boolean;
+  /** Null while the channel is not readable. */
+  read(channel: string, request: ReadRequest, now: number): ReadResult | null;
   /** The position after all delivered messages of a channel that this node serves. */
   head(channel: string): Position;
   hasEnded(channel: string): boolean;

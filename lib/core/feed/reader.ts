@@ -6,6 +6,8 @@ import type { StartWord } from '../../wire/after.js';
 import type { LogId } from '../../wire/ids.js';
 import {
   formatPosition,
+  lastEntryOf,
+  lostName,
   mergePositions,
   originalName,
   type Position,
@@ -27,6 +29,9 @@ export abstract class FeedReader {
   after: StartWord | Position;
   /** `onStart` has been called for this subscription. */
   hasStarted = false;
+  /** `onStart` was called while the owner lacked entries that the reader has, so it could not say whether the channel has ended. */
+  mayBeAtEnd = false;
+  attachedAt = 0;
   /** The request number of a read from the owner that is in flight, otherwise 0. */
   pendingRead = 0;
   /**
@@ -55,8 +60,11 @@ export abstract class FeedReader {
   /** An entry for a live reader that is ahead of its feed in some log. */
   onEntryWhileAhead(entry: Entry): void {
     const ahead = this.ahead!;
-    const hadUpTo = ahead.get(entry.logId) ?? 0;
-    if (hadUpTo <= entry.s) ahead.delete(entry.logId);
+    const hadUpTo = lastEntryOf(ahead, entry.logId);
+    if (hadUpTo <= entry.s) {
+      ahead.delete(entry.logId);
+      ahead.delete(lostName(entry.logId));
+    }
     if (hadUpTo < entry.s) this.onEntryAfter(ahead, entry);
     if (ahead.size === 0) this.ahead = null;
   }
@@ -77,11 +85,10 @@ export abstract class FeedReader {
   goLive(at: Position, feedAt: Position): void {
     let ahead: Map<LogId, number> | null = null;
     for (const [name, s] of at) {
-      // a log that was reported as lost has another name in positions
-      const log = originalName(name);
-      if (s <= readUpTo(feedAt, log)) continue;
+      if (s <= readUpTo(feedAt, originalName(name))) continue;
       ahead ??= new Map();
-      ahead.set(log, s);
+      // a log that was reported as lost keeps its other name, or the next position would bring the same gap again
+      ahead.set(name, s);
     }
     this.ahead = ahead;
     this.after = 'now';

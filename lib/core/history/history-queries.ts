@@ -1,18 +1,31 @@
 /** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
-import { parseAfter, parseBefore, type StartWord } from '../../wire/after.js';
-import { plainError } from '../../wire/error-meanings.js';
-import type { ErrorBody, ErrorCode } from '../../wire/errors.js';
+import { parseAfter, parseBefore } from '../../wire/after.js';
+import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
+import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../wire/position.js';
+import { EMPTY_POSITION, formatPosition, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { HistoryResult, ResultCallback } from '../api.js';
+import type { HistoryResult, QueryOptions, ResultCallback } from '../api.js';
 import { type Entry, positionAfter } from '../types.js';
-import type { ReadResult } from './local-reads.js';
+import type { LocalReads, ReadResult } from './local-reads.js';
 import type { RemoteReads } from './remote-reads.js';
 
-/** `deliveryWaitMs`: how long a read waits at most for subscribers to get the messages published before it. */
-export const QUERY_TIMES = { timeoutMs: 5_000, deliveryWaitMs: 500, retryMs: 50 } as const;
+export const QUERY_TIMES = {
+  timeoutMs: 5_000,
+  /** How long a read waits at most for subscribers to get the messages published before it. */
+  deliveryWaitMs: 500,
+  /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
+  searchWaitMs: 1_500,
+  retryMs: 50,
+} as const;
+
+const NO_ANSWER = failure('timeout', 'the owner of the channel does not answer, or cannot confirm yet what it holds');
+const TOO_FEW_NODES = failure(
+  'copies',
+  'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
+    'start another node, or restart this one with --when-short accept',
+);
 
 export interface HistoryQueriesPorts {
   readonly self: NodeId;
@@ -21,20 +34,15 @@ export interface HistoryQueriesPorts {
   slotOf(channel: string): Slot;
   ownerOf(slot: Slot): NodeId | undefined;
   serves(slot: Slot): boolean;
-  read(channel: string, after: Exclude<StartWord, 'now'> | Position, limit: number, now: number): ReadResult;
-  /** Null if readers have received all entries that this node holds; otherwise a function that tells whether they have since. */
-  deliveryCheck(channel: string): (() => boolean) | null;
-  latest(
-    channel: string,
-    limit: number,
-    before?: Position,
-  ): { readonly entries: readonly Entry[]; readonly position: Position };
+  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'deliveryCheck'>;
+  /** Too few nodes are alive for any commit. */
+  isShort(): boolean;
 }
 
 /** After answers with this many bytes, other reads wait for the next tick, to avoid blocking the node. */
 const ANSWER_BATCH_BYTES = 256 * 1024;
 
-interface HistoryQuery {
+interface HistoryQuery extends Required<QueryOptions> {
   readonly channel: string;
   /** Where the next read begins, as in wire/after.ts; '' for the latest messages. After the first read it is a position. */
   cursor: string;
@@ -44,8 +52,8 @@ interface HistoryQuery {
   bytes: number;
   gap: boolean;
   readonly answer: ResultCallback<HistoryResult>;
-  /** If it returns false, because the reader has used up its quota or left, the query fails with `too-many`. */
-  readonly mayContinue: () => boolean;
+  /** When the owner first said that it searches. */
+  searchingSince: number | null;
   readonly deadlineAt: number;
   /** Infinity while a read is in flight. */
   retryAt: number;
@@ -81,7 +89,7 @@ export class HistoryQueries {
     limit: number,
     answer: ResultCallback<HistoryResult>,
     now: number,
-    mayContinue = () => true,
+    { mayContinue = () => true, ignoresSearch = false }: QueryOptions = {},
   ): void {
     // the limit for publishes also serves for queries
     if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure('overloaded'));
@@ -96,6 +104,8 @@ export class HistoryQueries {
       gap: false,
       answer,
       mayContinue,
+      ignoresSearch,
+      searchingSince: null,
       deadlineAt: now + QUERY_TIMES.timeoutMs,
       retryAt: 0,
     };
@@ -111,7 +121,7 @@ export class HistoryQueries {
 
   /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
   #whenDelivered(from: NodeId | null, channel: string, answer: DelayedRead['answer'], now: number): void {
-    const isDelivered = this.#ports.deliveryCheck(channel);
+    const isDelivered = this.#ports.localReads.deliveryCheck(channel);
     if (isDelivered === null) answer(now);
     else this.#delayed.push({ from, isDelivered, deadlineAt: now + QUERY_TIMES.deliveryWaitMs, answer });
   }
@@ -138,7 +148,8 @@ export class HistoryQueries {
 
   #answerRead(from: NodeId, m: Read, now: number): number {
     const header = { type: 'read-answer', req: m.req, channel: m.channel } as const;
-    if (!this.#ports.serves(this.#ports.slotOf(m.channel))) {
+    const result = this.#read(m.channel, m, now);
+    if (result === null) {
       const notOwner = {
         owner: false,
         gap: null,
@@ -150,7 +161,6 @@ export class HistoryQueries {
       this.#ports.send(from, { ...header, ...notOwner });
       return 0;
     }
-    const result = this.#read(m.channel, m.after, m.limit, now);
     this.#ports.send(from, {
       ...header,
       owner: true,
@@ -174,8 +184,7 @@ export class HistoryQueries {
     this.onDelivered(now);
     for (const query of [...this.#queries]) {
       if (now >= query.deadlineAt) {
-        this.#queries.delete(query);
-        query.answer(failure('timeout'));
+        this.#end(query, NO_ANSWER);
       } else if (now >= query.retryAt) {
         this.#readNext(query, now);
       }
@@ -197,78 +206,89 @@ export class HistoryQueries {
       return;
     }
     query.retryAt = Number.POSITIVE_INFINITY;
-    const left = query.limit - query.entries.length;
-    this.#ports.remoteReads.read(
-      owner,
-      query.channel,
-      query.cursor,
-      left,
-      (result, endedAt) => this.#onResult(query, result, endedAt),
-      now,
-    );
-  }
-
-  #onResult(query: HistoryQuery, result: ReadResult | null, now: number): void {
-    if (!this.#queries.has(query)) return;
-    if (result === null) query.retryAt = now + QUERY_TIMES.retryMs;
-    else if (!this.#addResult(query, result)) this.#readNext(query, now);
+    const onEnd = (result: ReadResult | null, endedAt: number): void => {
+      if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
+    };
+    this.#ports.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
   }
 
   #readHere(query: HistoryQuery, now: number): number {
     const bytesBefore = query.bytes;
-    for (let done = !this.#queries.has(query) || !this.#mayContinue(query); !done; ) {
-      const result = this.#read(query.channel, query.cursor, query.limit - query.entries.length, now);
-      done = this.#addResult(query, result);
+    for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
+      const result = this.#read(query.channel, nextRead(query), now);
+      if (result === null && this.#ports.isShort()) readsOn = this.#end(query, TOO_FEW_NODES);
+      else readsOn = this.#addResult(query, result, now);
     }
     return query.bytes - bytesBefore;
   }
 
   #mayContinue(query: HistoryQuery): boolean {
-    if (query.mayContinue()) return true;
+    return query.mayContinue() || this.#end(query, failure('too-many'));
+  }
+
+  #end(query: HistoryQuery, result: Parameters<HistoryQuery['answer']>[0]): false {
     this.#queries.delete(query);
-    query.answer(failure('too-many'));
+    query.answer(result);
     return false;
   }
 
-  /** Adds the result of one read. Returns true if the query is answered: while `isSearching`, with what there is. */
-  #addResult(query: HistoryQuery, read: ReadResult): boolean {
+  #waitsForSearch(query: HistoryQuery, { isSearching }: ReadResult, now: number): boolean {
+    if (!isSearching || query.ignoresSearch) return false;
+    query.searchingSince ??= now;
+    return now - query.searchingSince < QUERY_TIMES.searchWaitMs;
+  }
+
+  /** Adds the result of one read, or null if the owner could not give one. Returns true if the next read can follow at once. */
+  #addResult(query: HistoryQuery, read: ReadResult | null, now: number): boolean {
+    if (read === null || this.#waitsForSearch(query, read, now)) {
+      query.retryAt = now + QUERY_TIMES.retryMs;
+      return false;
+    }
     const { entries } = query;
     const { position } = read;
     for (const entry of read.entries) {
       entries.push(entry);
       query.bytes += entry.data.length;
     }
-    if (read.gap !== null) query.gap = true;
+    if (read.gap !== null || (read.isSearching && !query.ignoresSearch)) query.gap = true;
     const previous = query.cursor;
     query.cursor = formatPosition(position);
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
     const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
-    if (!read.complete && !read.isSearching && !isStuck && !isFull) return false;
-    this.#queries.delete(query);
-    query.answer({ ok: true, value: { entries, position, gap: query.gap } });
-    return true;
+    if (!read.complete && !read.isSearching && !isStuck && !isFull) return true;
+    return this.#end(query, { ok: true, value: { entries, position, gap: query.gap } });
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(channel: string, after: string, limit: number, now: number): ReadResult {
-    if (after === '' || after === 'now') {
-      const count = after === 'now' ? 0 : Math.min(limit, LIMITS.historyMessagesMax);
-      return { ...this.#ports.latest(channel, count), gap: null, complete: true, isSearching: false };
-    }
+  #read(channel: string, request: Pick<Read, 'after' | 'limit' | 'waitedMs'>, now: number): ReadResult | null {
+    const { after, limit, waitedMs } = request;
+    const { localReads } = this.#ports;
+    if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
     const before = parseBefore(after);
     if (before !== null) return this.#readBefore(channel, before, limit);
-    const count = Math.min(limit, LIMITS.catchUpReadMax);
-    return this.#ports.read(channel, parseAfter(after) as Exclude<StartWord, 'now'> | Position, count, now);
+    return localReads.read(
+      channel,
+      { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs },
+      now,
+    );
   }
 
   /** The result's position is that of its oldest message, because the next page comes before that one. */
-  #readBefore(channel: string, before: string, limit: number): ReadResult {
-    const { entries } = this.#ports.latest(channel, Math.min(limit, LIMITS.historyMessagesMax), parsePosition(before));
-    const oldest = entries[0] === undefined ? before : positionAfter(entries[0]);
-    return { entries, position: parsePosition(oldest), gap: null, complete: true, isSearching: false };
+  #readBefore(channel: string, before: string, limit: number): ReadResult | null {
+    const result = this.#ports.localReads.latest(
+      channel,
+      Math.min(limit, LIMITS.historyMessagesMax),
+      parsePosition(before),
+    );
+    const oldest = result?.entries[0];
+    return result && { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
   }
 }
 
-function failure(code: ErrorCode): { ok: false; error: ErrorBody } {
-  return { ok: false, error: plainError(code).toBody() };
+function nextRead({ cursor, limit, entries }: HistoryQuery): { after: string; limit: number } {
+  return { after: cursor, limit: limit - entries.length };
+}
+
+function failure(code: ErrorCode, message: string = ERROR_MEANINGS[code]): { ok: false; error: ErrorBody } {
+  return { ok: false, error: new HalodError(code, message).toBody() };
 }

@@ -5,13 +5,16 @@
  */
 import { countOfLast, type StartWord } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { EMPTY_POSITION, lastEntryOf, othersIn, type Position, shortened } from '../../wire/position.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelPart } from '../channel/channel-part.js';
-import { type Copies, ROLE } from '../channel/copies.js';
+import type { Channels } from '../channel/channels.js';
+import type { Copies } from '../channel/copies.js';
 import type { ChannelStore } from '../channel/store.js';
+import type { ClusterClock } from '../clock.js';
 import type { Entry, Gap } from '../types.js';
 import type { LostLogs } from './lost-logs.js';
 
@@ -27,14 +30,32 @@ export interface ReadResult {
   readonly isSearching: boolean;
 }
 
+/** What a reader asks for. With `now`, `waitedMs` is how long ago it asked: it gets what was published since. */
+export interface ReadRequest {
+  readonly after: StartWord | Position;
+  readonly limit: number;
+  readonly waitedMs?: number | undefined;
+}
+
+/** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
+const CLOCK_SPREAD_MS = 1_000;
+
 export class LocalReads {
+  readonly #channels: Pick<Channels, 'isReadable'>;
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #lostLogs: LostLogs;
+  readonly #clock: Pick<ClusterClock, 'at'>;
 
-  constructor(store: ChannelStore, copies: Copies, lostLogs: LostLogs) {
-    this.#store = store;
-    this.#copies = copies;
+  constructor(
+    channels: Pick<Channels, 'store' | 'copies' | 'isReadable'>,
+    lostLogs: LostLogs,
+    clock: Pick<ClusterClock, 'at'>,
+  ) {
+    this.#channels = channels;
+    this.#store = channels.store;
+    this.#copies = channels.copies;
+    this.#clock = clock;
     this.#lostLogs = lostLogs;
   }
 
@@ -53,17 +74,40 @@ export class LocalReads {
     return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
   }
 
-  /** The newest messages, in the channel's order. With `before`, only those before the message at that position. */
-  latest(name: string, limit: number, before?: Position): ReadResult {
+  /**
+   * The newest messages, in the channel's order. With `before`, only those before the message at that position. Null while the
+   * channel is not readable.
+   */
+  latest(name: string, limit: number, before?: Position): ReadResult | null {
+    if (!this.#channels.isReadable(name)) return null;
     const channel = this.#store.channel(name);
     const position = this.head(name);
-    const nothing = { gap: null, entries: [], position, complete: true, isSearching: false };
-    if (channel === undefined || limit === 0) return nothing;
-    const end = before === undefined ? channel.length : this.#indexOf(channel, before);
-    const start = this.#startOfLast(channel, end, limit, LIMITS.historyAnswerBytes);
-    const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start));
-    for (let i = start; i < end; i++) reading.add(i);
-    return { ...nothing, entries: reading.entries };
+    let entries: Entry[] = [];
+    let start = 0;
+    if (channel !== undefined) {
+      const end = before === undefined ? channel.length : this.#indexOf(channel, before);
+      start = this.#startOfLast(channel, end, limit, LIMITS.historyAnswerBytes);
+      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start));
+      for (let i = start; i < end; i++) reading.add(i);
+      entries = reading.entries;
+    }
+    const lacksOlder = start === 0 && entries.length < limit && this.#mayHaveLostHistory(this.#slotOf(name));
+    return {
+      gap: lacksOlder ? { reason: 'lost', position } : null,
+      entries,
+      position,
+      complete: true,
+      isSearching: false,
+    };
+  }
+
+  #slotOf(name: string): Slot {
+    // a node that serves a channel has a table
+    return this.#copies.table!.slotOf(name);
+  }
+
+  #mayHaveLostHistory(slot: Slot): boolean {
+    return this.#copies.hasLostHolders(slot, this.#store.findSlot(slot)?.logs ?? []);
   }
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they exceed `bytesMax`. */
@@ -80,24 +124,24 @@ export class LocalReads {
   }
 
   /**
-   * Reads what follows `after`. If `after` asks for the newest messages, as `last-50` does, returns only the position before
-   * them, from which the reader reads on.
+   * Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. Null while
+   * the channel is not readable.
    */
-  read(name: string, after: Position | Exclude<StartWord, 'now'>, limit: number, now: number): ReadResult {
+  read(name: string, { after, limit, waitedMs = 0 }: ReadRequest, now: number): ReadResult | null {
+    if (!this.#channels.isReadable(name)) return null;
     const channel = this.#store.channel(name);
-    const lastCount = typeof after === 'string' ? countOfLast(after) : 0;
-    const from = typeof after === 'string' ? EMPTY_POSITION : after;
-    // without a table this node owns no slot, so any number will do
-    const slot = channel?.slot.number ?? this.#copies.table?.slotOf(name) ?? 0;
-    const notYet = { gap: null, entries: [], position: from, complete: true, isSearching: true };
-    if (this.#copies.role(slot) !== ROLE.serving) return notYet;
-    if (lastCount > 0)
-      return { ...notYet, position: this.#positionOfLast(channel, lastCount), complete: false, isSearching: false };
+    if (typeof after === 'string' && after !== 'start') {
+      const position = this.#startPosition(channel, after, waitedMs, now);
+      return { gap: null, entries: [], position, complete: after === 'now', isSearching: false };
+    }
+    const from = after === 'start' ? EMPTY_POSITION : after;
+    const slot = this.#slotOf(name);
     const check = this.#lostLogs.check(channel, slot, from, now);
-    if (check.mustWait) return notYet;
+    if (check.mustWait) return { gap: null, entries: [], position: from, complete: true, isSearching: true };
     const { position, isSearching } = check;
     let reason = check.reason ?? this.#skipRemoved(channel, slot, position);
     if (from.size === 0 && this.#hasFirstMessage(channel)) reason = null;
+    if (after === 'start' && this.#mayHaveLostHistory(slot)) reason ??= 'lost';
     if (channel === undefined) {
       const gap = reason === null ? null : { reason, position };
       return { gap, entries: [], position, complete: true, isSearching };
@@ -163,14 +207,38 @@ export class LocalReads {
     return i;
   }
 
-  /** The position before the newest `count` messages. */
-  #positionOfLast(channel: Channel | undefined, count: number): Position {
+  #startPosition(channel: Channel | undefined, after: StartWord, waitedMs: number, now: number): Position {
     if (channel === undefined) return EMPTY_POSITION;
-    // messages that are about to be delivered count too, since their publishers may have been answered
-    let end = channel.length;
-    while (end > 0 && !this.#store.entries.isDelivered(channel, channel.at(end - 1)!)) end--;
-    const left = Math.max(0, count - (channel.length - end));
-    return shortened(this.#positionBefore(channel, this.#startOfLast(channel, end, left, Number.POSITIVE_INFINITY)));
+    const index =
+      after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
+    return shortened(this.#positionBefore(channel, index));
+  }
+
+  /** The index of the first of the newest `count` messages that an app would show. */
+  #indexOfLast(channel: Channel, count: number): number {
+    const { entries } = this.#store;
+    let index = channel.length;
+    for (let left = count; index > 0 && left > 0; ) {
+      const address = channel.at(--index)!;
+      const { isEndWithoutContent, isErased, isDeletion } = entries.at(address);
+      if (isEndWithoutContent || isErased || isDeletion) continue;
+      // messages that are about to be delivered count too, since their publishers may have been answered
+      if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
+    }
+    return index;
+  }
+
+  /** The index of the first entry that this process appended in the last `waitedMs`. Other logs have other nodes' times. */
+  #indexSince(channel: Channel, waitedMs: number, now: number): number {
+    const { own, lastStamp } = channel.slot;
+    const time = this.#clock.at(now);
+    let index = channel.length;
+    if (own === null || waitedMs === 0 || lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS) return index;
+    for (; index > 0; index--) {
+      const entry = this.#store.entries.at(channel.at(index - 1)!);
+      if (!entry.isOfLog(own.id) || entry.time < Math.floor(time - waitedMs)) break;
+    }
+    return index;
   }
 
   /**
@@ -196,8 +264,9 @@ export class LocalReads {
     for (const { log, deliveredUpTo } of channel.parts) if (deliveredUpTo > 0) position.set(log.id, deliveredUpTo);
     for (let i = channel.length - 1; i >= index; i--) {
       const entry = this.#store.entries.at(channel.at(i)!);
-      const { log } = this.#store.entries.partAt(channel, channel.at(i)!);
-      if (entry.previous > 0) position.set(log.id, entry.previous);
+      const { log, deliveredUpTo } = this.#store.entries.partAt(channel, channel.at(i)!);
+      const s = Math.min(entry.previous, deliveredUpTo);
+      if (s > 0) position.set(log.id, s);
       else position.delete(log.id);
     }
     return position;

@@ -68,10 +68,11 @@ export class LostLogs {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
         const isBack = log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
-        position.set(isBack ? originalName(id) : id, s);
+        const name = isBack ? originalName(id) : id;
+        position.set(name, Math.max(s, from.get(name) ?? 0));
         continue;
       }
-      position.set(id, s);
+      position.set(id, Math.max(s, position.get(id) ?? 0));
       const log = this.#store.log(slot, id);
       const part = log === undefined ? undefined : channel?.findPart(log);
       if (part !== undefined && s <= part.deliveredUpTo) continue;

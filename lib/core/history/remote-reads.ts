@@ -1,13 +1,15 @@
-/** Reads channels that other nodes own. Each read ends once: with the owner's answer, or with null if no owner answers. */
+/** Reads channels that other nodes own. Each read ends once: with the owner's answer, or with null if no owner can give one. */
 import type { NodeId } from '../../wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { ReadResult } from './local-reads.js';
+import type { ReadRequest, ReadResult } from './local-reads.js';
 
 /** An unanswered read ends with null after this time, and the caller may retry. */
 const READ_TIMEOUT_MS = 2_000;
 
 type ReadAnswer = Extract<RoutingMessage, { type: 'read-answer' }>;
+/** `after`: where to read, as in wire/after.ts; '' for the latest messages. */
+type RemoteRequest = Omit<ReadRequest, 'after'> & { readonly after: string | Position };
 type OnEnd = (result: ReadResult | null, now: number) => void;
 
 interface PendingRead {
@@ -26,12 +28,12 @@ export class RemoteReads {
     this.#send = send;
   }
 
-  /** `after`: where to read, as in wire/after.ts; '' for the latest messages. Returns the number to `cancel` it with. */
-  read(to: NodeId, channel: string, after: string | Position, limit: number, onEnd: OnEnd, now: number): number {
+  /** Returns the number to `cancel` it with. */
+  read(to: NodeId, channel: string, { after, ...amounts }: RemoteRequest, onEnd: OnEnd, now: number): number {
     const req = ++this.#lastNumber;
     this.#pending.set(req, { to, channel, deadlineAt: now + READ_TIMEOUT_MS, onEnd });
     const from = typeof after === 'string' ? after : formatPosition(after);
-    this.#send(to, { type: 'read', req, channel, after: from, limit });
+    this.#send(to, { type: 'read', req, channel, after: from, ...amounts });
     return req;
   }
 

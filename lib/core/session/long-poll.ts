@@ -128,6 +128,7 @@ export class LongPoll<M> implements SessionSink {
         this.#catchUp(index + 1);
       },
       this.#ports.now(),
+      { ignoresSearch: true },
     );
     this.#ports.requestFlush();
   }

@@ -162,7 +162,7 @@ export class Sessions {
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
     this.#query(session, answer, (done) =>
-      this.#ports.history(channel, historyPlace(m), limit, done, now, mayContinue),
+      this.#ports.history(channel, historyPlace(m), limit, done, now, { mayContinue }),
     );
   }
 

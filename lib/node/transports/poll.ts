@@ -42,7 +42,8 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           permissions: core.permissions,
           openSession: (...args) => core.openSession(...args),
           // the core may answer during a call of another client, which must not get this poll's errors
-          history: (channel, after, limit, answer, now) => core.history(channel, after, limit, guard(answer), now),
+          history: (channel, after, limit, answer, ...rest) =>
+            core.history(channel, after, limit, guard(answer), ...rest),
         },
         now: () => context.now(),
         render: jsonOf,
