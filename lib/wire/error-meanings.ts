@@ -18,6 +18,7 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
     'the Content-Type must be application/json (the form type that curl sends by default is accepted too)',
   order: "this node lacks the publisher's earlier message; it may still arrive",
   ended: 'the channel has ended; it accepts messages again once its history is gone',
+  deleted: 'the message with this id was deleted, and nothing was stored; use another id',
   aborted: 'the channel was ended with an error; the error text says which',
   'publisher-unknown': 'this node does not know the publisher session; its last messages may or may not be stored',
   'too-many': 'a limit on connections, channels or messages is reached',

@@ -19,6 +19,7 @@ export const ERRORS = {
   'unsupported-media-type': { status: 415, retry: false },
   order: { status: 409, retry: true },
   ended: { status: 409, retry: false },
+  deleted: { status: 409, retry: false },
   aborted: { status: 409, retry: false },
   'publisher-unknown': { status: 409, retry: false },
   'too-many': { status: 429, retry: true },
@@ -80,11 +81,12 @@ export class HalodError extends Error {
   }
 
   get status(): number {
-    return ERRORS[this.code].status;
+    // a newer node may send a code that this release does not know
+    return ERRORS[this.code]?.status ?? 500;
   }
 
   get retry(): boolean {
-    return ERRORS[this.code].retry;
+    return ERRORS[this.code]?.retry ?? false;
   }
 
   toBody(): ErrorBody {

@@ -34,6 +34,9 @@ const FIELDS_BYTES_MAX = 2_048;
 /** The message of a refusal. */
 const REFUSAL_BYTES_MAX = 4_096;
 
+/** Nodes of 1.0.0-rc.1 close the link at a code that they do not know. No owner has another use for this one. */
+const DELETED_BETWEEN_NODES = 'bad-id';
+
 export interface ForwardedPublish extends NewMessage {
   /** Number of nodes that have already forwarded it. */
   readonly hops: number;
@@ -148,7 +151,7 @@ export class AnswersWriter extends ByteWriter {
     this.#req = req;
     if (!result.ok) {
       this.uint(0);
-      this.text(result.code);
+      this.text(result.code === 'deleted' ? DELETED_BETWEEN_NODES : result.code);
       // a character takes up to three bytes
       this.text(result.message.slice(0, REFUSAL_BYTES_MAX / 3));
       return;
@@ -192,7 +195,10 @@ export class AnswersReader extends ByteReader {
   }
 
   resultFor(publish: Pick<ForwardedPublish, 'explicitId' | 'publisher' | 'seq'>): AppendResult {
-    if (this.#flags === 0) return { ok: false, code: this.#positionOrCode as ErrorCode, message: this.#idOrMessage };
+    if (this.#flags === 0) {
+      const code = this.#positionOrCode === DELETED_BETWEEN_NODES ? 'deleted' : (this.#positionOrCode as ErrorCode);
+      return { ok: false, code, message: this.#idOrMessage };
+    }
     const id = this.#idOrMessage === '' ? messageIdOf(publish) : this.#idOrMessage;
     return { ok: true, id, position: this.#positionOrCode, copies: Math.floor(this.#flags / 4) };
   }

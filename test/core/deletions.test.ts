@@ -133,3 +133,99 @@ test('deleted messages do not count towards the history limit, and a channel reo
   publish(t, cluster, node!, 'e');
   t.deepEqual(historyIds(cluster, node!), ['e']);
 });
+
+/** 'stored', or the code of the refusal. */
+function outcomeOf(cluster: TestCluster, node: TestNode, message: Partial<AppendRequest>): string {
+  let outcome: string | undefined;
+  const done: AppendRequest['done'] = (result) => {
+    outcome = result.ok ? 'stored' : result.code;
+  };
+  const plain = {
+    channel: ROOM,
+    user: '',
+    explicitId: '',
+    publisher: '',
+    seq: 0,
+    data: '1',
+    firstTriedAt: cluster.now,
+  };
+  node.core.publish({ ...plain, ...message, done }, cluster.now);
+  cluster.runUntil(() => outcome !== undefined, 10_000);
+  cluster.run(5);
+  return outcome!;
+}
+
+const withHistory = (messages: number) => ({ channels: { history: { messages, bytes: 1 << 20, ageMs: 3_600_000 } } });
+
+test('after a clearing, ids are free again for history and for readers on every node, also under a new owner', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(4);
+  const first = ownerOf(cluster);
+  const others = cluster.nodes.filter((node) => node !== first);
+  const readers = others.map((node) => cluster.connect(node, '', { relay: true }));
+  for (const { session } of readers) session.onMessage({ type: 'subscribe', channel: ROOM }, cluster.now);
+  cluster.run(200);
+  for (const round of [1, 2, 3]) {
+    if (round > 1) remove(t, cluster, others[0]!, null);
+    cluster.run(5);
+    publish(t, cluster, others[1]!, 'a', 'b', 'a');
+    if (round === 2) cluster.kill(first);
+    cluster.run(5_000);
+    publish(t, cluster, others[2]!, 'b');
+    for (const node of others) t.deepEqual(historyIds(cluster, node), ['a', 'b']);
+  }
+  const got = readers.map(({ sink }) => sink.entries.map(({ data }) => data));
+  t.deepEqual(got, Array(3).fill(['a', 'b', null, 'a', 'b', null, 'a', 'b']));
+});
+
+test('a clearing also frees the ids of messages that retention has removed, before it or after it', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, withHistory(2));
+  const node = cluster.nodes[0]!;
+  publish(t, cluster, node, 'a', 'b', 'c');
+  remove(t, cluster, node, null);
+  cluster.run(5);
+  publish(t, cluster, node, 'x', 'y', 'z', 'a', 'c');
+  t.deepEqual(historyIds(cluster, node), ['a', 'c']);
+});
+
+test('the id of a deleted message is refused on every node, also once retention has removed the deletion', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, withHistory(2));
+  const [first] = cluster.nodes;
+  publish(t, cluster, first!, 'a');
+  remove(t, cluster, first!, 'a');
+  cluster.run(5);
+  for (const node of cluster.nodes) t.is(outcomeOf(cluster, node, { explicitId: 'a' }), 'deleted');
+  t.is(outcomeOf(cluster, first!, { explicitId: 'a', publisher: 'publisher', seq: 1 }), 'deleted');
+  publish(t, cluster, first!, 'x', 'y', 'z');
+  t.is(outcomeOf(cluster, first!, { explicitId: 'a' }), 'deleted');
+  remove(t, cluster, first!, null);
+  cluster.run(5);
+  t.is(outcomeOf(cluster, first!, { explicitId: 'a' }), 'stored');
+  t.deepEqual(historyIds(cluster, first!), ['a']);
+});
+
+test('a number that was used before a clearing is refused', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1);
+  const node = cluster.nodes[0]!;
+  t.is(outcomeOf(cluster, node, { publisher: 'publisher', seq: 1 }), 'stored');
+  remove(t, cluster, node, null);
+  cluster.run(5);
+  t.is(outcomeOf(cluster, node, { publisher: 'publisher', seq: 1 }), 'deleted');
+  t.is(outcomeOf(cluster, node, { publisher: 'publisher', seq: 2 }), 'stored');
+});
+
+test('a late retry neither brings a deleted message back nor deletes again', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const node = cluster.nodes[0]!;
+  const message = { explicitId: 'a', firstTriedAt: cluster.now };
+  const clearing = { explicitId: 'clearing', data: 'null', kind: 'deletion' } as const;
+  for (const first of [message, clearing]) outcomeOf(cluster, node, first);
+  remove(t, cluster, node, null);
+  publish(t, cluster, node, 'b');
+  for (const retry of [message, clearing]) t.is(outcomeOf(cluster, node, retry), 'stored');
+  t.deepEqual(historyIds(cluster, node), ['b']);
+});

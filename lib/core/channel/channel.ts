@@ -18,6 +18,8 @@ export interface Deletion {
   readonly stamp: number;
   /** The id of the message to delete; null for all. */
   readonly id: string | null;
+  /** When the app asked for it, by this node's monotonic clock. Other nodes than the owner take the time at which they got it. */
+  readonly askedAt: number;
 }
 
 const NO_DELETIONS: readonly Deletion[] = [];
@@ -44,10 +46,12 @@ export class Channel {
   #storedAgain = NO_GROUPS;
   #duplicates = 0;
   #deletions = NO_DELETIONS;
+  #clearedStamp = 0;
   #lastStamp = 0;
   #removedStamp = 0;
   /** Stamp of the message that ended the channel; 0 if none did. */
   #endStamp = 0;
+  #isEndWithoutContent = false;
   #deliveredStamp = 0;
   /** The last result of `othersInHead`, and the log for which it was computed; null if it is outdated. */
   #othersInHead = '';
@@ -76,6 +80,16 @@ export class Channel {
   /** Number of messages that its history shows: all entries but duplicates, deleted messages and deletions. */
   get messages(): number {
     return this.#messages;
+  }
+
+  /** The newest of these messages only ends the channel, and has nothing for an app to show. */
+  get endsWithoutContent(): boolean {
+    return this.#isEndWithoutContent && this.hasEnded;
+  }
+
+  /** The stamp of the last deletion of all messages, even if that entry was removed since; 0 if there was none. */
+  get clearedStamp(): number {
+    return this.#clearedStamp;
   }
 
   get bytes(): number {
@@ -168,7 +182,10 @@ export class Channel {
     part.add(s, entry.previous);
     if (!entry.isErased && !entry.isDeletion) {
       this.#messages++;
-      if (entry.isEnd) this.#endStamp = Math.max(this.#endStamp, stamp);
+      if (entry.isEnd && stamp > this.#endStamp) {
+        this.#endStamp = stamp;
+        this.#isEndWithoutContent = entry.isEndWithoutContent;
+      }
     }
     if (stamp > this.#lastStamp) {
       if (this.#entries.length === 0) this.#entries = [address];
@@ -217,6 +234,7 @@ export class Channel {
 
   addDeletion(deletion: Deletion): void {
     this.#deletions = [...this.#deletions, deletion];
+    if (deletion.id === null) this.#clearedStamp = Math.max(this.#clearedStamp, deletion.stamp);
   }
 
   /** A deletion has erased the data of this entry. */

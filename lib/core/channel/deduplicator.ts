@@ -1,13 +1,17 @@
 /**
  * Recognises duplicate messages by the numbers of their publishers (see `Producer`), or by the ids that apps choose. If a message
- * was stored twice, because its publisher sent it again to another owner, history shows only the earlier entry.
+ * was stored twice, because its publisher sent it again to another owner, history shows only the earlier entry. When a channel
+ * is cleared, the ids of its messages are free again.
  */
+import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import type { Channel } from './channel.js';
-import type { Entries } from './entries.js';
+import { type Entries, ownsId } from './entries.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
+
+type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
 export class Deduplicator {
   readonly #entries: Entries;
@@ -45,14 +49,16 @@ export class Deduplicator {
       mayBeRemoved = isDuplicateOfRemoved(producer, entry.seq, entry.stamp);
       if (!mayBeKnown) producer.seq = entry.seq;
     }
-    if (entry.hasExplicitId) {
-      const hash = hashOfId(channel.name, entry.user, entry.explicitId);
+    const hasId = ownsId(entry, channel.clearedStamp);
+    if (hasId) {
+      const hash = hashOf(channel, entry);
       if (this.#ids.has(hash)) mayBeKnown = mayBeRemoved = true;
       else this.#ids.add(hash);
     }
     if (!mayBeKnown) return null;
     // if no entry is found and none was removed, the message is new, and only arrived after others with higher numbers
-    const { user, publisher, seq, explicitId } = entry;
+    const { user, publisher, seq } = entry;
+    const explicitId = hasId ? entry.explicitId : '';
     return this.#entries.find(channel, { user, publisher, seq, explicitId }) ?? (mayBeRemoved ? 'removed' : null);
   }
 
@@ -72,14 +78,25 @@ export class Deduplicator {
 
   onEntryRemoved(channel: Channel, entry: EntryReader, now: number): void {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
-    if (entry.hasExplicitId) this.#ids.markRemoved(hashOfId(channel.name, entry.user, entry.explicitId));
+    const hasId = ownsId(entry, channel.clearedStamp);
+    if (hasId) this.#ids.markRemoved(hashOf(channel, entry));
+    if (entry.isErased && (hasId || !entry.hasExplicitId)) this.#ids.markRemoved(hashOfDeleted(channel, entry));
+  }
+
+  /** Frees the ids of the messages before the channel's new `clearedStamp`. `before` is its previous value. */
+  onCleared(channel: Channel, before: number): void {
+    for (let i = 0; i < channel.length; i++) {
+      const entry = this.#entries.at(channel.at(i)!);
+      if (ownsId(entry, before)) this.#ids.delete(hashOf(channel, entry, before));
+      if (ownsId(entry, channel.clearedStamp)) this.#ids.add(hashOf(channel, entry));
+    }
   }
 
   /** Records an entry that is not held: retention removed all up to its stamp. Hides a held one with its id, which is later. */
   onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
     const { user, publisher, seq, explicitId } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
-    if (explicitId === '' || !this.hasId(channel, user, explicitId)) return;
+    if (!ownsId(entry, channel.clearedStamp) || !this.hasId(channel, entry)) return;
     const duplicate = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
     if (duplicate !== undefined) this.#hide(channel, duplicate);
   }
@@ -107,8 +124,13 @@ export class Deduplicator {
   }
 
   /** Whether a message with this id is in history, or was until recently. */
-  hasId(channel: Channel, user: string, explicitId: string): boolean {
-    return this.#ids.has(hashOfId(channel.name, user, explicitId));
+  hasId(channel: Channel, message: Identified): boolean {
+    return this.#ids.has(hashOf(channel, message));
+  }
+
+  /** Whether the message was deleted, and retention has recently removed what was left of it. */
+  wasDeleted(channel: Channel, message: Identified): boolean {
+    return this.#ids.has(hashOfDeleted(channel, message));
   }
 
   #producerOf(channel: Channel, entry: EntryReader, now: number): Producer {
@@ -142,4 +164,18 @@ export class Deduplicator {
   tick(now: number, idTtlMs: number): void {
     this.#ids.tick(now, idTtlMs);
   }
+}
+
+/** Each clearing gives the channel another seed, which also frees the ids of messages that retention has removed. */
+function hashOf(channel: Channel, { user, explicitId, kind }: Identified, clearedStamp = channel.clearedStamp): number {
+  return hashOfId(channel.name, user, explicitId, kind === 'deletion' ? 0 : seedOf(clearedStamp));
+}
+
+function hashOfDeleted(channel: Channel, message: Identified): number {
+  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
+}
+
+function seedOf(clearedStamp: number): number {
+  // stamps within a millisecond differ by 1, and a prime keeps apart those that are whole milliseconds apart
+  return clearedStamp === 0 ? 0 : clearedStamp % 1_073_741_789;
 }

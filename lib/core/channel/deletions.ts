@@ -2,13 +2,16 @@
 import { messageIdOf } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { Channel } from './channel.js';
+import type { Deduplicator } from './deduplicator.js';
 import type { Entries } from './entries.js';
 
 export class Deletions {
   readonly #entries: Entries;
+  readonly #deduplicator: Deduplicator;
   #erased = 0;
 
-  constructor(entries: Entries) {
+  constructor(entries: Entries, deduplicator: Deduplicator) {
+    this.#deduplicator = deduplicator;
     this.#entries = entries;
   }
 
@@ -18,13 +21,15 @@ export class Deletions {
   }
 
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
-  onEntry(channel: Channel, address: number): void {
+  onEntry(channel: Channel, address: number, askedAt: number): void {
     const entry = this.#entries.at(address);
     if (!entry.isDeletion) return this.#eraseIfDeleted(channel, address);
     const { stamp } = entry;
     const id = idToDelete(entry);
     if (id === undefined) return;
-    channel.addDeletion({ stamp, id });
+    const { clearedStamp } = channel;
+    channel.addDeletion({ stamp, id, askedAt });
+    if (channel.clearedStamp !== clearedStamp) this.#deduplicator.onCleared(channel, clearedStamp);
     for (let i = 0; i < channel.length; i++) this.#eraseIfDeleted(channel, channel.at(i)!);
   }
 

@@ -14,8 +14,15 @@ export class Entries extends Segments {
     return this.#entry.read(this.segmentOf(address)!.buffer, offsetOf(address));
   }
 
-  /** Finds a message by its publisher and number, or by its id. If it has several entries, returns the one that history shows. */
-  find(channel: Channel, message: Pick<NewMessage, 'user' | 'publisher' | 'seq' | 'explicitId'>): number | undefined {
+  /**
+   * Finds a message by its publisher and number, or by its id. If it has several entries, returns the one that history shows.
+   * The ids of messages up to the stamp `idsAfter` do not count.
+   */
+  find(
+    channel: Channel,
+    message: Pick<NewMessage, 'user' | 'publisher' | 'seq' | 'explicitId'>,
+    idsAfter = channel.clearedStamp,
+  ): number | undefined {
     const { user, publisher, seq, explicitId } = message;
     let duplicate: number | undefined;
     // starts with the newest, because most duplicates come soon after the original
@@ -23,7 +30,8 @@ export class Entries extends Segments {
       const address = channel.at(i)!;
       const entry = this.at(address);
       const hasSameNumber = seq > 0 && entry.seq === seq && entry.isFrom(user, publisher);
-      if (!hasSameNumber && (explicitId === '' || !entry.hasId(user, explicitId))) continue;
+      const mayHaveSameId = explicitId !== '' && ownsId(entry, idsAfter);
+      if (!hasSameNumber && !(mayHaveSameId && entry.hasId(user, explicitId))) continue;
       if (!entry.isDuplicate) return address;
       duplicate = address;
     }
@@ -52,4 +60,9 @@ export class Entries extends Segments {
   isDelivered(channel: Channel, address: number): boolean {
     return this.partAt(channel, address).deliveredUpTo >= this.sOf(address);
   }
+}
+
+/** Clearing a channel frees the ids of its messages. Deletions keep theirs, or a late retry of one would delete again. */
+export function ownsId(entry: EntryReader, clearedStamp: number): boolean {
+  return entry.hasExplicitId && (entry.stamp > clearedStamp || entry.isDeletion);
 }

@@ -23,11 +23,13 @@ import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
 import type { SlotLog } from './log.js';
+import type { Producer } from './producers.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
 const TOO_FEW_NODES = refusal('copies');
 const CHANNEL_ENDED = refusal('ended');
+const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
 const UNKNOWN_PUBLISHER = refusal('publisher-unknown');
@@ -91,21 +93,15 @@ export class Owner {
 
   #accept(request: AppendRequest, channel: Channel | undefined, slot: number, now: number): void {
     if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
-    const { seq, user, publisher, explicitId } = request;
-    if (seq > 0) {
-      const producer = channel?.producers.find(user, publisher, now);
-      if (producer === undefined) {
-        const refused = this.#refusalOfUnknownProducer(request, now);
-        if (refused !== null) return request.done(refused);
-      } else {
-        if (seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
-        if (seq <= producer.seq && this.#answerDuplicate(request, channel!, seq <= producer.removedSeq, now)) return;
-      }
-    } else if (channel !== undefined && this.#store.deduplicator.hasId(channel, user, explicitId)) {
-      if (this.#answerDuplicate(request, channel, true, now)) return;
-    }
-    const endsChannel = request.kind !== undefined && request.kind !== 'deletion';
+    const { seq, user, publisher } = request;
+    const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
+    if (channel !== undefined && this.#answerIfKnown(request, channel, producer, now)) return;
+    // before the order, because each refusal leaves a hole in the publisher's numbers
     if (channel?.hasEnded && request.kind !== 'deletion') return request.done(CHANNEL_ENDED);
+    if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
+    const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, now) : null;
+    if (refused !== null) return request.done(refused);
+    const endsChannel = request.kind !== undefined && request.kind !== 'deletion';
     if (endsChannel && request.channel.startsWith('@')) return request.done(CANNOT_END);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(request, channel ?? this.#store.addChannel(request.channel, this.#store.slot(slot), now), now);
@@ -114,7 +110,7 @@ export class Owner {
   #appendToLog(request: AppendRequest, channel: Channel, now: number): void {
     const { slot } = channel;
     const log = slot.own !== null && mayAppend(slot.own) ? slot.own : this.#beginLog(slot, now);
-    const stamp = this.#store.append(log, channel, request, now);
+    const stamp = this.#store.append(log, channel, request, now, request.firstTriedAt);
     this.#journal?.onAppended(log.recentAddress(log.end)!);
     const publish = { request, channel, log, s: log.end, stamp, since: now, isAnswered: false };
     this.#delivery.onAppended(publish);
@@ -152,10 +148,36 @@ export class Owner {
       : null;
   }
 
-  /** Answers a publish whose message the channel has or had. Returns false if it turns out to be new. */
-  #answerDuplicate(request: AppendRequest, channel: Channel, mayBeRemoved: boolean, now: number): boolean {
-    const address = this.#store.entries.find(channel, request);
-    if (address === undefined && !mayBeRemoved) return false;
+  /** Answers a publish whose message the channel has or had. Returns false if it is to be stored. */
+  #answerIfKnown(request: AppendRequest, channel: Channel, producer: Producer | undefined, now: number): boolean {
+    const { entries, deduplicator } = this.#store;
+    const hasKnownNumber = producer !== undefined && request.seq <= producer.seq;
+    const hasKnownId = request.explicitId !== '' && deduplicator.hasId(channel, request);
+    if (!hasKnownNumber && !hasKnownId && channel.deletions.length === 0) return false;
+    const id = messageIdOf(request);
+    const deletion = channel.deletions.findLast((d) => d.id === id || d.id === null);
+    // a retry of what was stored before a deletion gets the answer that its first attempt missed
+    const isRetry = deletion !== undefined && this.#store.precedes(request, deletion);
+    if (!hasKnownNumber && !hasKnownId && !isRetry) return false;
+    const address = entries.find(channel, request, isRetry ? 0 : channel.clearedStamp);
+    const wasRemoved = hasKnownId || (hasKnownNumber && request.seq <= producer.removedSeq);
+    if (address === undefined && !wasRemoved) return false;
+    if (!isRetry && this.#isDeleted(request, channel, address)) request.done(MESSAGE_DELETED);
+    // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
+    else if (request.seq > 0 && !hasKnownNumber) return false;
+    else this.#answerDuplicate(request, channel, address, now);
+    return true;
+  }
+
+  /** `address`: the entry of the message; undefined if retention has removed it. */
+  #isDeleted(request: AppendRequest, channel: Channel, address: number | undefined): boolean {
+    if (address !== undefined) return this.#store.entries.at(address).isErased;
+    const id = messageIdOf(request);
+    const isNamed = channel.deletions.some((deletion) => deletion.id === id && deletion.stamp > channel.clearedStamp);
+    return isNamed || this.#store.deduplicator.wasDeleted(channel, request);
+  }
+
+  #answerDuplicate(request: AppendRequest, channel: Channel, address: number | undefined, now: number): void {
     if (address === undefined) {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
@@ -166,7 +188,6 @@ export class Owner {
       const { s, stamp } = this.#store.entries.at(address);
       this.#delivery.onDuplicate({ request, channel, log, s, stamp, since: now, isAnswered: false });
     }
-    return true;
   }
 }
 

@@ -10,7 +10,8 @@ import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { Contradiction, InvariantBroken } from '../errors.js';
 import { UserBytes } from '../memory/user-bytes.js';
-import { Channel } from './channel.js';
+import type { AppendRequest } from '../types.js';
+import { Channel, type Deletion } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { Deduplicator } from './deduplicator.js';
 import { Deletions } from './deletions.js';
@@ -39,7 +40,7 @@ export class ChannelStore {
   readonly options: ChannelsOptions;
   readonly entries = new Entries();
   readonly deduplicator = new Deduplicator(this.entries);
-  readonly deletions = new Deletions(this.entries);
+  readonly deletions = new Deletions(this.entries, this.deduplicator);
   readonly #ports: StorePorts;
   readonly #slots = new Map<Slot, SlotState>();
   readonly #channels = new Map<string, Channel>();
@@ -144,8 +145,14 @@ export class ChannelStore {
     return Math.max(Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS, slot.lastStamp + 1);
   }
 
-  /** Appends a publish to a log of this process. Returns the stamp of the entry. */
-  append(log: SlotLog, channel: Channel, message: NewMessage, now: number): number {
+  /** Whether the publisher first sent its message before this deletion. Two clocks must agree, as each alone may mislead. */
+  precedes({ firstTriedAt }: AppendRequest, { askedAt, stamp }: Deletion): boolean {
+    // ages and times are rounded to milliseconds
+    return firstTriedAt + 1 < askedAt && this.#ports.timeAt(firstTriedAt) < stamp / STAMPS_PER_MS + 1;
+  }
+
+  /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
+  append(log: SlotLog, channel: Channel, message: NewMessage, now: number, askedAt = now): number {
     const { slot } = log;
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
     const part = channel.partOf(log);
@@ -155,7 +162,8 @@ export class ChannelStore {
     const start = segment.end;
     const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst: channel.isNew };
     const end = writeEntry(segment.buffer, start, message, place);
-    this.#index(channel, part, this.entries.addWritten(segment, end), this.#reader.read(segment.buffer, start), now);
+    const address = this.entries.addWritten(segment, end);
+    this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
     return stamp;
   }
 
@@ -181,7 +189,7 @@ export class ChannelStore {
     if (channel.setDelivered(part, s) && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
 
-  #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number): void {
+  #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt = now): void {
     const { log } = part;
     const { s, stamp, length } = entry;
     const { slot } = channel;
@@ -192,7 +200,7 @@ export class ChannelStore {
     this.#count++;
     if (entry.hasUser) this.#userBytes.add(entry.user, length);
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    if (entry.isDeletion || channel.deletions.length > 0) this.deletions.onEntry(channel, address);
+    if (entry.isDeletion || channel.deletions.length > 0) this.deletions.onEntry(channel, address, askedAt);
     this.checkLimit(channel);
   }
 
@@ -223,7 +231,9 @@ export class ChannelStore {
   isOverLimit(channel: Channel): boolean {
     const { limits, slot } = channel;
     const messages = limits.messages === 0 && !slot.isServed ? MESSAGES_ON_COPIES : limits.messages;
-    return channel.messages > messages || channel.bytes > limits.bytes;
+    // with a history of 1, the end of a channel must not push out its last value
+    const room = messages > 0 && channel.endsWithoutContent ? messages + 1 : messages;
+    return channel.messages > room || channel.bytes > limits.bytes;
   }
 
   /** Call it when the channel has grown, or may keep less than before. */

@@ -222,9 +222,14 @@ export class Feeds {
     if (entry.kind === 'ephemeral') return feed.deliverEphemeral(entry);
     // an ephemeral message whose data was not valid
     if (entry.s === 0) return;
-    const hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
+    let hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
     if (feed.mayHaveDuplicates && this.#delivered.has(hash))
       return feed.deliverPosition(parsePosition(positionAfter(entry)));
+    if (entry.kind === 'deletion' && entry.data === 'null') {
+      // the channel was cleared, so its ids are free again
+      feed.idSeed = ++this.#lastIdSeed;
+      hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
+    }
     this.#delivered.add(hash);
     feed.deliver(entry);
   }

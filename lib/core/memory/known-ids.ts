@@ -126,6 +126,10 @@ export class KnownIds {
     this.#held.add(hash);
   }
 
+  delete(hash: number): void {
+    this.#held.delete(hash);
+  }
+
   markRemoved(hash: number): void {
     this.#held.delete(hash);
     this.#removed.add(hash);

@@ -172,8 +172,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'copies keep deleted messages',
     edit: {
       file: 'core/channel/deletions',
-      find: 'channel.addDeletion({ stamp, id });',
-      replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, id });',
+      find: 'channel.addDeletion({ stamp, id, askedAt });',
+      replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, id, askedAt });',
     },
     scenarios: ['deleted'],
     profiles: [],
