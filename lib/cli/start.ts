@@ -10,13 +10,12 @@ import type { DrainProgress } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { Core } from '../core/node.js';
 import { coreOptions } from '../node/core-options.js';
+import type { SeedRefusal } from '../node/links/link-warnings.js';
 import { Node } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
-import { colour, formatCount, note, printJson, printLine } from './output.js';
+import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { joinGroup, runWorkers } from './workers.js';
 
-/** Matches the warning that a seed refuses this node for a reason that retrying would not change. */
-const REFUSAL = /^(\S+): (secret|differs): (.*)$/s;
 /** The process exits this long after the command has ended, so that its last output is still written. */
 const EXIT_DELAY_MS = 50;
 /** The exit codes that a shell reports for a process that was ended by a signal. */
@@ -26,9 +25,12 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
   const { options, json } = await resolveOptions({ flags, environment: process.env, configFile });
   if (options.workers > 1 && cluster.isPrimary) return runWorkers(options, json);
   const startedAt = performance.now();
+  let fail!: (error: Error) => void;
   const node = new Node(
     options,
     (complete, identity, url, ports) => new Core(coreOptions(complete, identity, url), ports),
+    {},
+    { onRefused: (refusal) => fail(refusalError(refusal)) },
   );
   const reporter = new StartReporter(node, json);
   const ended = new Promise<number>((resolve, reject) => {
@@ -37,10 +39,7 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
       reject(new CommandError('superseded', 'another process was started with the identity of this node')),
     );
     node.once('failed', reject);
-    node.on('warning', (text) => {
-      const refusal = reporter.serving ? null : REFUSAL.exec(text);
-      if (refusal) reject(refusalError(refusal));
-    });
+    fail = reject;
     stopOnSignals(node, reporter, resolve);
   });
   try {
@@ -65,10 +64,13 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
   reporter.reportReady(options, performance.now() - startedAt);
 }
 
-function refusalError([, seed, code, text]: RegExpExecArray): UsageError {
-  return code === 'secret'
-    ? new UsageError(`${seed} refuses this node: ${text}`, 'wrong-secret')
-    : new UsageError(`${seed} refuses this node: ${text}`, 'wrong-cluster');
+function refusalError({ seed, code, text }: SeedRefusal): UsageError {
+  return new UsageError(`${seed} refuses this node: ${text}`, code === 'secret' ? 'wrong-secret' : 'wrong-cluster');
+}
+
+/** A value as one word of a shell command. */
+function quoted(value: string): string {
+  return /^[\w@%+=:,./-]+$/.test(value) ? value : `'${escaped(value).replaceAll("'", "'\\''")}'`;
 }
 
 function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: number) => void): void {
@@ -109,8 +111,7 @@ class StartReporter {
     this.#node = node;
     this.#json = json;
     node.on('warning', (text, isAlarm) => {
-      // Before the node is ready, a refusal ends the command, which then reports it as an error.
-      if (this.#isSilent || (!this.#serving && REFUSAL.test(text))) return;
+      if (this.#isSilent) return;
       if (json && this.#serving) printJson({ event: 'warning', message: text });
       else if (json) this.#pendingWarnings.push(text);
       // alarms always go to stderr too, and so do warnings before the ready line
@@ -153,9 +154,9 @@ class StartReporter {
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(
-      `  add one   halod start --port 0 --seed ${url.replace('http://', '')}${options.cluster === 'default' ? '' : ` --cluster ${options.cluster}`}`,
+      `  add one   halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${options.cluster === 'default' ? '' : ` --cluster ${quoted(options.cluster)}`}`,
     );
-    printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${url}`);
+    printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}`);
     if (options.apiKey.length === 0 && usesTokens(options))
       note(
         '/metrics and halod drain need an API key, which this node does not have (--api-key); use SIGTERM to drain it',

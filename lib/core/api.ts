@@ -13,8 +13,9 @@ import type { ClientAccess, RevocationRequest } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
 import type { JournalPort, Restored } from './channel/ports.js';
 import type { ClusterEvent } from './events.js';
+import type { Membership } from './membership/membership.js';
 import type { SavedMembership } from './membership/memory.js';
-import type { MemberState } from './membership/types.js';
+import type { DialFailure, MemberState } from './membership/types.js';
 import type { PresenceEvent, PresenceResult } from './presence/types.js';
 import type { Random } from './random.js';
 import type { WantedNodes } from './scaling/cluster-load.js';
@@ -164,6 +165,7 @@ export interface NodeCore {
   cluster(): ClusterInfo;
   /** The public key of a member. */
   keyOf(id: NodeId): Uint8Array | undefined;
+  readonly membership: Pick<Membership, 'get' | 'members' | 'belongs' | 'countAtUrlOf'>;
   readonly channels: { stats(): ChannelStats; backup(): Iterable<Uint8Array> };
 
   // links deliver frames in order; when one breaks, the last frames may be lost
@@ -173,8 +175,7 @@ export interface NodeCore {
   onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void;
   /** This node sent the peer a frame a while ago, and has received nothing from it since. */
   onLinkQuiet(peer: NodeId, now: number): void;
-  /** `rejected`: the node there does not accept this one. `self`: the URL leads back to this node. */
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'rejected' | 'self', now: number): void;
+  onDialFailed(url: string, why: DialFailure, now: number): void;
   onFrame(peer: NodeId, bytes: Uint8Array, now: number): void;
   /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
   proofOfSuccessor(peer: NodeId, generation: Generation): Uint8Array | null;
@@ -215,7 +216,9 @@ export interface NodePorts {
   closeLink(peer: NodeId, why: 'unneeded' | 'misbehaved', reason: string, cause?: unknown): void;
   /** Called when other nodes reach the peer. If its link is silent here, closes it, so that a new one is opened. */
   closeSilentLink(peer: NodeId): void;
-  /** Opens a link to the node at this URL: a seed, or a member that this node knew before its restart. */
+  /** Other nodes reach this member, but this node has had no link with it for seconds. Repeated while that lasts. */
+  onUnreachable?(peer: NodeId, url: string): void;
+  /** Opens a link to whichever nodes answer at this seed. */
   dial(url: string): void;
   /** The core has something to send: call `flush` after this turn of the event loop. Called at most once before each `flush`. */
   flushSoon(): void;

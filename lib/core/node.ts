@@ -25,8 +25,9 @@ import type { Home } from './directory.js';
 import { Contradiction, InvariantBroken, JournalError } from './errors.js';
 import type { Handover } from './handover.js';
 import type { HistoryQueries } from './history/history-queries.js';
+import { countMachines } from './membership/machines.js';
 import type { Membership } from './membership/membership.js';
-import { isLive } from './membership/types.js';
+import { type DialFailure, isLive } from './membership/types.js';
 import { type CoreOptions, Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import { decodeFrame } from './peer-outbox.js';
@@ -148,6 +149,7 @@ export class Core implements NodeCore {
     this.#parts.sessionMoves.tick(now);
     this.#parts.lifecycle.tick(now);
     this.#parts.network.tick(now);
+    this.#parts.reachability.tick(now);
     this.#afterInput(now);
   }
 
@@ -219,7 +221,7 @@ export class Core implements NodeCore {
     return this.#parts.network.isUnreachable(peer) && member !== undefined && isLive(member);
   }
 
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'rejected' | 'self', now: number): void {
+  onDialFailed(url: string, why: DialFailure, now: number): void {
     this.membership.onDialFailed(url, why);
     this.#afterInput(now);
   }
@@ -375,7 +377,8 @@ export class Core implements NodeCore {
     // a member that only others have met may not exist
     const members = this.membership.members().filter((m) => isLive(m) && m.met);
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
-    this.channels.setTable(table, live, now);
+    const machines = countMachines(table.members.map(({ id }) => this.membership.get(id)!));
+    this.channels.setTable(table, live, now, machines);
     this.channels.setNextTable(this.placement.nextTable, now);
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
     for (const id of this.#live) if (!live.some((m) => m.id === id)) this.#inbox.onPeerGone(id, now);

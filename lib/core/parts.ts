@@ -30,6 +30,7 @@ import { isLive } from './membership/types.js';
 import { PeerNetwork } from './peer-network.js';
 import { Placement } from './placement.js';
 import { ChannelPresence } from './presence/presence.js';
+import { Reachability } from './reachability.js';
 import { PublishRouter } from './routing/publish-router.js';
 import { ClusterLoad } from './scaling/cluster-load.js';
 import type { ScalingOptions } from './scaling/options.js';
@@ -94,6 +95,7 @@ export class Parts {
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
   readonly lifecycle: Lifecycle;
+  readonly reachability: Reachability;
 
   readonly #options: CoreOptions;
   readonly #ports: NodePorts;
@@ -137,6 +139,7 @@ export class Parts {
     this.sessionMoves = this.#createMoves();
     this.queries = this.#createQueries(feedPorts);
     this.lifecycle = this.#createLifecycle(isFirstNode);
+    this.reachability = new Reachability(this, (peer, url) => ports.onUnreachable?.(peer, url));
   }
 
   #createNetwork(): PeerNetwork {

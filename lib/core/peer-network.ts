@@ -44,6 +44,10 @@ export class PeerNetwork {
     return this.#linked;
   }
 
+  get unreachable(): ReadonlySet<NodeId> {
+    return this.#unreachable;
+  }
+
   onLinkUp(peer: NodeId, now: number): void {
     this.#linked.add(peer);
     this.#unreachable.delete(peer);

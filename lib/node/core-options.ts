@@ -4,7 +4,7 @@ import { readChannelPatterns } from '../config/channel-rules.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { NodeOptions } from '../config/options.js';
 import { CHANNELS_DEFAULTS, type ChannelRule } from '../core/channel/options.js';
-import { TIMINGS } from '../core/membership/options.js';
+import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
 import type { CoreOptions } from '../core/parts.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
 import { TABLE_VERSION } from '../core/table/table.js';
@@ -20,7 +20,8 @@ import { VERSION } from './version.js';
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
 const CLIENTS_SHARE = 0.8;
 
-export function coreOptions(options: NodeOptions, identity: Identity, url: string): CoreOptions {
+/** `sharesPort`: other processes may listen at `url` too. */
+export function coreOptions(options: NodeOptions, identity: Identity, url: string, sharesPort = false): CoreOptions {
   return {
     membership: {
       cluster: options.cluster,
@@ -31,7 +32,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       weight: options.weight,
       zone: options.zone,
       version: VERSION,
-      seeds: seedsOf(options).filter((seed) => nodeUrlOf(seed) !== url),
+      ...seedsOf(options, url, sharesPort),
       bootstrap: options.bootstrap,
       timing: TIMINGS[options.preset],
     },
@@ -73,9 +74,20 @@ function scalingOf({ preset, targetClients, targetCpu, targetTraffic, historyMem
   return { ...SCALING_TIMES[preset], targets: { clients, cpu: targetCpu / 100, traffic: targetTraffic, history } };
 }
 
-/** If this node has TLS, seeds without a scheme get https. */
-function seedsOf({ seeds, tlsCert }: NodeOptions): readonly string[] {
-  return tlsCert === '' ? seeds : seeds.map((seed) => nodeUrlOf(seed, true));
+/**
+ * The URLs of the seeds. If this node has TLS, seeds without a scheme get https. Its own URL is left out only if that can lead
+ * to no other process. An advertised one may be a load balancer's, and workers find each other at the port that they share.
+ */
+function seedsOf(
+  { seeds, tlsCert, advertise }: NodeOptions,
+  url: string,
+  sharesPort: boolean,
+): Pick<MembershipOptions, 'seeds' | 'omitsOwnSeed'> {
+  const ownUrl = nodeUrlOf(url);
+  const urls = new Set(seeds.map((seed) => nodeUrlOf(seed, tlsCert !== '')));
+  const isOwnSeed = urls.delete(ownUrl);
+  if (sharesPort || (isOwnSeed && advertise !== '')) return { seeds: [...urls, url] };
+  return { seeds: [...urls], omitsOwnSeed: isOwnSeed };
 }
 
 /** What the handshake with other nodes needs to know about this node. */
@@ -88,7 +100,16 @@ export function localNode(
   const { cluster, slots, copies, acks, clusterSecret, history, historyBytes, historyAgeMs } = options;
   const limits = JSON.stringify([history, historyBytes, historyAgeMs, channelRules(options)]);
   const retention = createHash('sha256').update(limits).digest('base64url');
-  const settings = { ...WIRE_VERSIONS, cluster, slots, copies, acks, table: TABLE_VERSION, retention };
+  const settings = {
+    ...WIRE_VERSIONS,
+    release: VERSION,
+    cluster,
+    slots,
+    copies,
+    acks,
+    table: TABLE_VERSION,
+    retention,
+  };
   return { identity, settings, url, secrets, isEncrypted: clusterSecret.length > 0 };
 }
 

@@ -4,7 +4,7 @@ import { type GivenOptions, type NodeOptions, OptionError } from '../config/opti
 import { readEnvironment } from '../config/resolve.js';
 import { Core } from '../core/node.js';
 import { coreOptions } from './core-options.js';
-import { checkPath, checkSeeds, DEFAULT_PATH, type Embedding, seedUrl } from './embedding.js';
+import { checkPath, checkSeeds, DEFAULT_PATH, type Embedding, seedUrl, sharesPort } from './embedding.js';
 import { type AppServer, hasTls } from './http/server-mount.js';
 import { Node } from './node.js';
 
@@ -36,15 +36,14 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
   };
   const node = new Node(
     complete,
-    (nodeOptions, identity, url, ports) => new Core(coreOptions(nodeOptions, identity, url), ports),
+    (nodeOptions, identity, url, ports) =>
+      new Core(coreOptions(nodeOptions, identity, url, sharesPort(embedding)), ports),
     embedding,
+    { isApp: true },
   );
   const started = node.start();
   if (server === undefined || server.listening) {
-    // the app cannot listen for warnings before it has the node, and would not know why startup is slow, so tell the process
-    const warn = (text: string): void => process.emitWarning(text, 'HalodWarning');
-    node.on('warning', warn);
-    await started.finally(() => node.off('warning', warn));
+    await started;
   } else {
     started.catch((error: Error) => {
       // without a listener the error becomes an unhandled rejection, which by default ends the process

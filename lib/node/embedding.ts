@@ -1,4 +1,5 @@
 /** Options for a node inside an app, in addition to the options of every node. */
+import cluster from 'node:cluster';
 import type { IncomingMessage } from 'node:http';
 import { isLoopback } from '../config/complete.js';
 import { nodeUrlOf } from '../config/node-url.js';
@@ -47,6 +48,11 @@ export interface Embedding {
 }
 
 export const DEFAULT_PATH = '/halod';
+
+/** Whether other processes may listen on the port of the app's server too: the workers of `node:cluster`, which PM2 uses. */
+export function sharesPort({ server }: Embedding): boolean {
+  return server !== undefined && cluster.isWorker;
+}
 
 /** @throws OptionError */
 export function checkPath(path: string): string {

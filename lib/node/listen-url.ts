@@ -7,8 +7,13 @@ const LINK_LOCAL_PREFIX = 'fe80';
 /** Puts brackets around an IPv6 address, and replaces `0.0.0.0` and `::` with an address that others can reach. */
 export function listenUrl(host: string, port: number, hasTls: boolean): string {
   const bare = bareAddress(host);
-  const reachable = bare === '0.0.0.0' || bare === '::' ? outsideAddress(bare === '::') : bare;
+  const reachable = isWildcard(bare) ? outsideAddress(bare === '::') : bare;
   return `http${hasTls ? 's' : ''}://${reachable.includes(':') ? `[${reachable}]` : reachable}:${port}`;
+}
+
+/** Whether the host stands for all addresses of a machine. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || bareAddress(host) === '::';
 }
 
 /** A host as sockets expect it: IPv6 addresses without brackets. */

@@ -15,11 +15,12 @@ import { Webhooks } from './app/webhooks.js';
 import { AccessControl } from './auth/access-control.js';
 import { Boundary, describeError } from './boundary.js';
 import { linkSecrets, localNode } from './core-options.js';
-import type { Embedding } from './embedding.js';
+import { type Embedding, sharesPort } from './embedding.js';
 import { type CloseOptions, whenLeft, whenServing } from './events.js';
 import { Listeners } from './http/listeners.js';
 import { sharePort } from './http/shared-port.js';
 import { type Identity, idOfKey, loadIdentity, verifySignature } from './identity.js';
+import { LinkWarnings, type SeedRefusal } from './links/link-warnings.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
 import type { NodeContext } from './node-context.js';
@@ -34,6 +35,14 @@ import { Usage } from './usage.js';
 import { Warnings } from './warnings.js';
 
 export type CreateCore = (options: NodeOptions, identity: Identity, url: string, ports: NodePorts) => NodeCore;
+
+/** Who runs the node: the `halod` command, or an app. */
+export interface Starter {
+  /** Messages then name options as an app writes them, instead of flags. */
+  readonly isApp?: boolean;
+  /** Without it, the node keeps trying its seeds. */
+  onRefused?(refusal: SeedRefusal): void;
+}
 
 /**
  * If other nodes report a later generation of this node within this time after its start, its own generation was too low, and
@@ -57,10 +66,13 @@ export class Node extends AppCalls {
   readonly #writes: WriteQueue;
   readonly #warnings: Warnings;
   readonly #accessControl: AccessControl;
+  readonly #starter: Starter;
+  readonly #isWorker: boolean;
   #identity!: Identity;
   #url = '';
   #core!: NodeCore;
   #links!: PeerLinks;
+  #linkWarnings!: LinkWarnings;
   #log!: Log;
   #boundary!: Boundary;
   #context!: NodeContext;
@@ -75,10 +87,12 @@ export class Node extends AppCalls {
   readonly #onFreed: (() => void)[] = [];
   #stopping: Promise<void> | null = null;
 
-  constructor(options: NodeOptions, createCore: CreateCore, embedding: Embedding = {}) {
+  constructor(options: NodeOptions, createCore: CreateCore, embedding: Embedding = {}, starter: Starter = {}) {
     super();
     this.options = options;
     this.#createCore = createCore;
+    this.#starter = starter;
+    this.#isWorker = sharesPort(embedding);
     this.#scheduler = new Scheduler(
       () => this.#flush(),
       (now) => this.#stopOnFailure(() => this.#core.tick(now)),
@@ -87,7 +101,12 @@ export class Node extends AppCalls {
         this.#terminateConnections();
       },
     );
-    this.#warnings = new Warnings(this, this.#scheduler.now, (text) => this.#log('node', text));
+    this.#warnings = new Warnings(
+      this,
+      this.#scheduler.now,
+      (text) => this.#log?.('node', text),
+      starter.isApp === true,
+    );
     this.#listeners = new Listeners(options, embedding, this.stats, (text) => this.#warnings.warn(text));
     this.#accessControl = new AccessControl(options, embedding, {
       stats: this.stats,
@@ -117,7 +136,8 @@ export class Node extends AppCalls {
   }
 
   get state(): NodeState {
-    return this.#stopping === null ? this.#core.state : 'left';
+    if (this.#stopping !== null) return 'left';
+    return (this.#core as NodeCore | undefined)?.state ?? 'starting';
   }
 
   /** URL for operators; '' without `--admin-port`. */
@@ -202,7 +222,10 @@ export class Node extends AppCalls {
       this.#listeners.serve();
     });
     this.#log('node', `${this.id} generation ${this.#identity.generation} at ${this.#url}`);
-    const slowStart = setTimeout(() => this.#warnings.warnIfWaiting(this.#core), SLOW_START_MS);
+    const slowStart = setTimeout(() => {
+      const former = this.#disk!.ports.savedMembership?.read()?.members ?? [];
+      if (this.#stopping === null) this.#linkWarnings.warnIfWaiting(former.map(({ url }) => url));
+    }, SLOW_START_MS);
     slowStart.unref();
     await serving.finally(() => clearTimeout(slowStart));
   }
@@ -222,6 +245,7 @@ export class Node extends AppCalls {
         this.#links.close(peer, why, reason);
       },
       closeSilentLink: (peer) => this.#links.closeIfSilent(peer),
+      onUnreachable: (peer, url) => this.#linkWarnings.onUnreachable(peer, url),
       dial: (url) => this.#links.dial(url),
       flushSoon: () => this.#scheduler.requestFlush(),
       flushSessions: () => this.#writes.flush(),
@@ -251,18 +275,30 @@ export class Node extends AppCalls {
       this.#stopOnFailure(() => act(this.#scheduler.now()));
       this.#scheduler.requestFlush();
     };
+    const self = localNode(this.options, this.#identity, this.#url, this.#secrets);
+    const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
+      core: () => this.#core,
+      warn: (text, key) => this.#warnings.warn(text, key),
+      onRefused: (refusal) => this.#starter.onRefused?.(refusal),
+    });
+    this.#linkWarnings = warnings;
     return new PeerLinks(
-      localNode(this.options, this.#identity, this.#url, this.#secrets),
+      self,
       {
         tls: () => this.#listeners.certificate.clientOptions,
-        onUp: (peer, generation, dialled) => step((now) => this.#core.onLinkUp(peer, generation, now, dialled)),
+        onUp: (peer, dialled) => {
+          warnings.onUp(peer, dialled);
+          step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialled));
+        },
         onDown: (peer, why) => step((now) => this.#core.onLinkDown(peer, why, now)),
         onQuiet: (peer) => step((now) => this.#core.onLinkQuiet(peer, now)),
-        onDialFailed: (url, why, text) => {
-          if (why !== 'self') this.#warnings.warn(`${url}: ${text}`);
-          step((now) => this.#core.onDialFailed(url, why, now));
+        onDialFailed: (seed, why, end) => {
+          warnings.onDialFailed(seed, why, end);
+          step((now) => this.#core.onDialFailed(seed, why, now));
         },
-        onOtherRetention: (url) => this.#warnings.warnOfOtherRetention(url),
+        onHandshakeFailed: (link, end, seed) => warnings.onHandshakeFailed(link, end, seed),
+        belongs: (peer, url) => this.#core.membership.belongs(peer, url),
+        countAtUrlOf: (peer) => this.#core.membership.countAtUrlOf(peer),
         onFrame: (peer, bytes) => {
           if (this.#scheduler.checkStall()) return;
           this.stats.framesIn++;
@@ -353,6 +389,7 @@ export class Node extends AppCalls {
     this.#scheduler.stop();
     // a node that is closed during its start has no links yet
     (this.#links as PeerLinks | undefined)?.stop();
+    (this.#linkWarnings as LinkWarnings | undefined)?.stop();
     // a drain has closed the ports already, and keeps the connections until it can report that the directory is free too
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
@@ -401,6 +438,7 @@ export class Node extends AppCalls {
     this.#log('node', `starting over above generation ${generation}`);
     this.#pinger.shutDown();
     this.#links.stop();
+    this.#linkWarnings.stop();
     this.#scheduler.stop();
     this.#identity
       .raiseGeneration(generation)

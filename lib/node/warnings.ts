@@ -1,53 +1,56 @@
 /** Emits warnings for operators, and suppresses repetitions. */
 import type { EventEmitter } from 'node:events';
-import type { NodeCore } from '../core/api.js';
+import { OPTIONS } from '../config/options.js';
 import type { NodeEvents } from './events.js';
 
 /** The same warning is emitted again only after this time. */
 const REPEAT_INTERVAL_MS = 30_000;
 /** Maximum number of warnings that are remembered to recognise repetitions. */
 const TEXTS_MAX = 100;
+const FLAG = /(?<![\w-])--([a-z][a-z-]*[a-z])/g;
 
 export class Warnings {
   readonly #events: EventEmitter<NodeEvents>;
   readonly #now: () => number;
   readonly #log: (text: string) => void;
+  readonly #isForApp: boolean;
   readonly #emittedAt = new Map<string, number>();
 
-  constructor(events: EventEmitter<NodeEvents>, now: () => number, log: (text: string) => void) {
+  /** `isForApp`: warnings name options as an app writes them, instead of flags. */
+  constructor(events: EventEmitter<NodeEvents>, now: () => number, log: (text: string) => void, isForApp: boolean) {
     this.#events = events;
     this.#now = now;
     this.#log = log;
+    this.#isForApp = isForApp;
   }
 
-  warn(text: string): void {
+  /** `key` identifies repetitions. If nobody listens, as before `createNode` has resolved, the process emits the warning. */
+  warn(text: string, key = text): void {
     const now = this.#now();
-    if (now - (this.#emittedAt.get(text) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
+    if (now - (this.#emittedAt.get(key) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
     if (this.#emittedAt.size > TEXTS_MAX) this.#emittedAt.clear();
-    this.#emittedAt.set(text, now);
+    this.#emittedAt.set(key, now);
     this.#log(text);
-    this.#events.emit('warning', text, false);
-  }
-
-  /** Called if the node does not serve yet after some seconds. Warns if that is because no other node is alive. */
-  warnIfWaiting(core: NodeCore): void {
-    const { nodes, self } = core.cluster();
-    if (core.state !== 'joining' || nodes.some(({ id, state }) => id !== self && state === 'alive')) return;
-    this.warn('this node waits for the other nodes of its cluster; with the option bootstrap it serves without them');
-  }
-
-  warnOfOtherRetention(url: string): void {
-    const options = '--history, --history-bytes, --history-age and --channels';
-    this.warn(
-      `${url} has other history limits than this node: use the same ${options} on both; until then the shorter history applies`,
-    );
+    const shown = this.#isForApp ? withOptionNames(text) : text;
+    // listeners may call the core, but not from within its callbacks
+    queueMicrotask(() => {
+      if (!this.#events.emit('warning', shown, false)) process.emitWarning(shown, 'HalodWarning');
+    });
   }
 
   /** Unlike `warn`, does not suppress repetitions, and writes to stderr if nobody listens for warnings. */
   alarm(text: string, nodeId: string): void {
-    // listeners may call the core, but not from within its callbacks
+    const shown = this.#isForApp ? withOptionNames(text) : text;
     setImmediate(() => {
-      if (!this.#events.emit('warning', text, true)) process.stderr.write(`halod ${nodeId} ${text}\n`);
+      if (!this.#events.emit('warning', shown, true)) process.stderr.write(`halod ${nodeId} ${shown}\n`);
     });
   }
+}
+
+/** Replaces the flags in a message with the options of `createNode`: `--trust-proxy` becomes `trustProxy`. */
+export function withOptionNames(text: string): string {
+  return text.replace(FLAG, (flag, name: string) => {
+    const key = OPTIONS.find((option) => option.name === name)?.key;
+    return key === undefined ? flag : `\`${key}\``;
+  });
 }

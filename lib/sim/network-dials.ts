@@ -2,6 +2,7 @@
  * Opens links. A dial takes the round trips of a TCP connection and of the WebSocket handshake. It fails if no process listens
  * or the network is cut. If two processes dial each other, only one link stays.
  */
+import type { DialFailure } from '../core/membership/types.js';
 import { type ProcessLinks, type SimDial, SimLink } from './network-link.js';
 import type { SharedNetwork, Wires } from './network-wires.js';
 import type { Host, SimProcess } from './world.js';
@@ -19,17 +20,44 @@ export class Dials {
 
   /** `peer`: the id of the expected process; undefined if only the URL is known, as for the seed nodes of a cluster. */
   dial(process: SimProcess, peer: string | undefined, url: string, firstMessage: unknown): void {
+    const { world, random } = this.#shared;
+    const route = world.routes.get(url);
+    if (route === undefined) return this.#dialHost(process, peer, url, peer ?? url, this.#hosts.get(url), firstMessage);
+    if (route.kind === 'stranger') return this.#dialHost(process, peer, url, peer ?? url, route.why, firstMessage);
+    const hosts = route.hosts.map((index) => world.hosts[index] as Host);
+    if (peer !== undefined) {
+      // a node dials again until it reaches the one that it wants
+      const host = hosts.find((other) => other.process?.program.id === peer) ?? random.pick(hosts);
+      return this.#dialHost(process, peer, url, peer, host, firstMessage);
+    }
+    const chosen = route.kind === 'name' ? hosts : [random.pick(hosts)];
+    for (const host of chosen) {
+      const isLinked = process.connections?.links.has(host.process?.program.id ?? '');
+      // a name counts as the node's own only if it has no other address
+      if (isLinked || (host.index === process.host && chosen.length > 1)) continue;
+      this.#dialHost(process, undefined, url, `${url} ${host.index}`, host, undefined);
+    }
+  }
+
+  /** `key` tells the dials of a process apart. `there`: the host, or how a stranger at the URL answers. */
+  #dialHost(
+    process: SimProcess,
+    peer: string | undefined,
+    url: string,
+    key: string,
+    there: Host | DialFailure | undefined,
+    firstMessage: unknown,
+  ): void {
     const world = this.#shared.world;
     const { connections } = process;
     if (!connections) return;
-    const key = peer ?? url;
     if (connections.dials.has(key)) return;
     const dial: SimDial = { waiting: firstMessage === undefined ? [] : [firstMessage] };
     connections.dials.set(key, dial);
     this.#shared.counters.dials += 1;
-    const host = this.#hosts.get(url);
+    const host = typeof there === 'string' ? undefined : there;
     // fails the dial after `afterMs`, unless it has succeeded or failed by then
-    const fail = (why: 'refused' | 'timeout' | 'self', afterMs: number) =>
+    const fail = (why: DialFailure, afterMs: number) =>
       world.at(world.now + afterMs, () =>
         world.deliver(process, () => {
           if (connections.dials.get(key) !== dial) return;
@@ -38,11 +66,12 @@ export class Dials {
           if (peer === undefined) process.program.onDialFailed(url, why, localNow);
           // the peer's own dial has succeeded meanwhile
           else if (connections.links.has(peer)) return;
-          else process.program.onLinkDown(peer, why === 'self' ? 'refused' : why, localNow);
+          else process.program.onLinkDown(peer, why === 'timeout' ? why : 'refused', localNow);
         }),
       );
     const delay = this.#shared.delayMs() + (host ? world.conditions.extraDelay(process.host, host.index) : 0);
     const draw = this.#shared.random.next();
+    if (typeof there === 'string') return fail(there, 4 * delay);
     if (host?.index === process.host) return fail('self', 0);
     if (!host || host.silent) return fail('timeout', this.#shared.options.dialTimeoutMs);
     const lossThere = world.conditions.loss(process.host, host.index);
@@ -61,6 +90,9 @@ export class Dials {
     // SYN, SYN-ACK and the HTTP request take one delay each. After that, the accepting process must still be alive.
     world.at(world.now + 3 * delay, () => {
       if (!target.alive) return fail('refused', delay);
+      const { id } = target.program;
+      if (peer !== undefined && id !== peer && process.program.belongs?.(id, url) === false)
+        return fail('refused', delay);
       world.deliver(target, () => this.#accept(process, target, key, peer === undefined ? url : undefined));
     });
     // in case the answer does not arrive in time

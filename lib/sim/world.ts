@@ -2,6 +2,7 @@
  * A simulated world of hosts under virtual time: programs run in processes on hosts, communicate over links, and suffer faults.
  * The same options always give the same run. The world does not look into messages. It checks nothing: checkers are separate.
  */
+import type { DialFailure } from '../core/membership/types.js';
 import type { Random } from '../core/random.js';
 import { SimNetwork } from './network.js';
 import { Conditions } from './network-conditions.js';
@@ -31,8 +32,9 @@ export interface Program {
   /** `dialed`: the URL, if this program opened the link without knowing the peer's id. */
   onLinkUp(peer: string, generation: number, now: number, dialed?: string): void;
   onLinkDown(peer: string, why: DownReason, now: number): void;
-  /** `self`: the URL leads back to this process. */
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'self', now: number): void;
+  onDialFailed(url: string, why: DialFailure, now: number): void;
+  /** Whether to use a link with `peer`, although it was dialled at `url` to reach another process. The default is yes. */
+  belongs?(peer: string, url: string): boolean;
   onMessage(from: string, message: unknown, now: number): void;
   onCommand?(command: string, now: number): void;
   /** The process ends, whatever the reason. Only for checkers, because a killed program would not notice its end. */
@@ -91,6 +93,11 @@ export class SimProcess {
   }
 }
 
+/** `name`: a DNS name with the addresses of all hosts. `balancer`: it picks one. `stranger`: a node that refuses all others. */
+export type Route =
+  | { readonly kind: 'name' | 'balancer'; readonly hosts: readonly number[] }
+  | { readonly kind: 'stranger'; readonly why: 'rejected' | 'incompatible' };
+
 export interface Host {
   readonly index: number;
   readonly url: string;
@@ -140,6 +147,8 @@ const EPOCH_MS = 1_700_000_000_000;
 export class World {
   now = 0;
   readonly hosts: Host[] = [];
+  /** URLs that do not simply lead to one host. They may change during a run. */
+  readonly routes = new Map<string, Route>();
   readonly network: SimNetwork;
   readonly conditions: Conditions;
   readonly trace: Trace;

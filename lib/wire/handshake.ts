@@ -21,6 +21,12 @@ export const PEER_SUBPROTOCOL = 'halod.v1.peer';
 
 /** The 2 is the version of the handshake. The messages after the handshake have versions of their own, see `WIRE_VERSIONS`. */
 const MAGIC = new TextEncoder().encode('halod peer 2\n');
+/** Every version of the handshake begins like this. */
+const ANY_MAGIC = /^halod peer (\d{1,4})\n/;
+const RELEASE = /^\d+\.\d+\.\d+[\w.+-]*$/;
+const RELEASE_CHARS_MAX = 32;
+/** Begins the text of each refusal of another release, which is how both sides recognise one. */
+const OTHER_RELEASE = 'the other node runs ';
 const NONCE_BYTES = 32;
 const KEY_BYTES = 32;
 const SIGNATURE_BYTES = 64;
@@ -34,6 +40,7 @@ const HELLO_BYTES = MAGIC.length + NONCE_BYTES + KEY_BYTES;
  * Why a node refuses or closes a link; the close reason is `code: text`. `differs`: the nodes have different settings. `self`:
  * both ends are the same node. `superseded`: a later process of the same node is connected. `duplicate`: the nodes have another
  * link. `quarantined`: the other node broke the protocol repeatedly. `unneeded`: the link is no longer used.
+ * `stranger`: the dialer wanted a member, and found a node at its address that it does not know.
  */
 export type RefusalCode =
   | 'protocol'
@@ -46,6 +53,7 @@ export type RefusalCode =
   | 'quarantined'
   | 'timeout'
   | 'unneeded'
+  | 'stranger'
   | 'stopping';
 
 export interface Refusal {
@@ -84,6 +92,8 @@ export interface ClusterSettings {
   /** See `WIRE_VERSIONS`. They may differ, but there must be a version that both nodes support. */
   readonly wire: number;
   readonly oldestWire: number;
+  /** The version of the package, only for messages. Releases up to 1.0.0-rc.1 do not send it. */
+  readonly release?: string;
   readonly cluster: string;
   readonly slots: number;
   readonly copies: number;
@@ -115,14 +125,34 @@ export function encodeHello(hello: Hello): Uint8Array {
   return bytes;
 }
 
-/** @throws HandshakeError `protocol` */
+/** The hello of release 0.1.0, whose listener says nothing before it has got one. */
+export function encodeFirstHello(hello: Hello): Uint8Array {
+  return joinBytes(new TextEncoder().encode('halod peer 1\n'), hello.nonce, hello.ephemeralKey);
+}
+
+/** The refusal for a hello of another version of the handshake; null if the bytes are anything else. */
+export function refusalOfOtherHello(bytes: Uint8Array): Refusal | null {
+  const version = ANY_MAGIC.exec(String.fromCharCode(...bytes.subarray(0, 16)))?.[1];
+  if (version === undefined || version === '2') return null;
+  const text =
+    version === '1'
+      ? 'halod 0.1.0, which cannot work with this release; stop all nodes of 0.1.0 before you start the new ones'
+      : `a later release of halod (handshake ${version}, here 2); upgrade this node`;
+  const textForPeer = `${OTHER_RELEASE}another release of halod (handshake 2, here ${version})`;
+  return { code: 'differs', text: OTHER_RELEASE + text, textForPeer };
+}
+
+/** Whether a link was refused because the two releases cannot work together. */
+export function isOtherRelease({ code, text }: { readonly code: string; readonly text: string }): boolean {
+  return code === 'differs' && text.startsWith(OTHER_RELEASE);
+}
+
+/** @throws HandshakeError `protocol`, or `differs` for the hello of another release */
 export function decodeHello(bytes: Uint8Array): Hello {
-  if (bytes.length !== HELLO_BYTES || !MAGIC.every((byte, i) => bytes[i] === byte)) {
-    throw new HandshakeError(
-      'protocol',
-      'the other side does not speak the protocol "halod peer 2"; check that it is a halod node of this version',
-    );
-  }
+  const refusal = refusalOfOtherHello(bytes);
+  if (refusal !== null) throw new HandshakeError(refusal.code, refusal.text, refusal.textForPeer);
+  if (bytes.length !== HELLO_BYTES || !MAGIC.every((byte, i) => bytes[i] === byte))
+    throw new HandshakeError('protocol', 'the other side is not a halod node');
   return {
     nonce: bytes.slice(MAGIC.length, MAGIC.length + NONCE_BYTES),
     ephemeralKey: bytes.slice(MAGIC.length + NONCE_BYTES),
@@ -138,6 +168,7 @@ export function splitHello(bytes: Uint8Array): { hello: Uint8Array; rest: Uint8A
 export function encodeIntroduction(introduction: Introduction): Uint8Array {
   const { wire, oldestWire, cluster, slots, copies, acks, table, retention, key, generation, url } = introduction;
   const fields = [wire, oldestWire, cluster, slots, copies, acks, table, retention, [...key], generation, url];
+  if (introduction.release !== undefined) fields.push(introduction.release);
   return new TextEncoder().encode(JSON.stringify(fields));
 }
 
@@ -177,14 +208,16 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
   if (!isUint(wire) || !isUint(oldestWire)) throw malformed();
   if (!isUint(slots) || !isUint(copies) || !isUint(acks) || !isUint(table) || !isUint(generation)) throw malformed();
   const settings = { wire, oldestWire, cluster, slots, copies, acks, table, retention };
-  return { ...settings, key: Uint8Array.from(key as number[]), generation, url };
+  const release: unknown = value[11];
+  const isNamed = typeof release === 'string' && release.length <= RELEASE_CHARS_MAX && RELEASE.test(release);
+  return { ...settings, ...(isNamed && { release }), key: Uint8Array.from(key as number[]), generation, url };
 }
 
 /** Says which setting differs, so that an operator knows what to change; null if the two nodes can work together. */
 export function compareSettings(own: ClusterSettings, theirs: ClusterSettings): Refusal | null {
   if (theirs.wire < own.oldestWire || own.wire < theirs.oldestWire) {
     const say = (here: ClusterSettings, there: ClusterSettings): string =>
-      `this node supports protocol versions ${here.oldestWire} to ${here.wire}, the other one ${there.oldestWire} to ${there.wire}; upgrade one release at a time`;
+      `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; upgrade one release at a time`;
     return { code: 'differs', text: say(own, theirs), textForPeer: say(theirs, own) };
   }
   for (const name of ['cluster', 'slots', 'copies', 'acks', 'table'] as const) {
@@ -213,6 +246,10 @@ export function joinBytes(...parts: readonly Uint8Array[]): Uint8Array {
     at += part.length;
   }
   return joined;
+}
+
+function describeRelease({ release = 'a release', wire }: ClusterSettings): string {
+  return `${release} (protocol ${wire})`;
 }
 
 function show(value: string | number): string {

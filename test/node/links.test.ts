@@ -59,12 +59,14 @@ async function startPeer(
     },
     {
       tls: () => ({}),
-      onUp: (peer) => void up.push(peer),
+      onUp: (peer) => void up.push(peer.id),
       onDown: (peer, why) => void down.push([peer, why]),
-      onDialFailed: (_url, why, text) => void failed.push(`${why}: ${text}`),
+      onDialFailed: (_url, why, { code, text }) => void failed.push([why, code, text].filter(Boolean).join(': ')),
       onFrame: (_peer, bytes) => void frames.push(Buffer.from(bytes).toString()),
       onQuiet: (peer) => void quiet.push(peer),
-      onOtherRetention: () => undefined,
+      onHandshakeFailed: () => undefined,
+      belongs: () => true,
+      countAtUrlOf: () => 0,
       onDuplicateIdentity: (generation) => void duplicates.push(generation),
       proofOfSuccessor: (peer, generation) => bytesOf(`${peer} was started after ${generation}`),
     },
@@ -172,7 +174,7 @@ test('a dial that reaches a web server instead of a node fails with its HTTP sta
   t.teardown(() => web.close());
   a.links.dial(`127.0.0.1:${(web.address() as AddressInfo).port}`);
   await until(() => a.failed.length === 1);
-  t.regex(a.failed[0]!, /^rejected: protocol: it answered with HTTP 404/);
+  t.regex(a.failed[0]!, /^refused: it answered with HTTP 404/);
 });
 
 test('a peer whose process is gone is reported immediately', async (t) => {

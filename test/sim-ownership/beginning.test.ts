@@ -110,18 +110,37 @@ test('after an outage, the first node that restarts waits for a second one, even
   }
 });
 
-test('a node that left its cluster before it stopped, and now reaches no other, starts alone', (t) => {
-  const cluster = new Hosts({ hosts: 2, seeds: [0] });
-  cluster.do({ ...START, host: 0 }, { ...START, host: 1 });
+/** Three nodes have left one after another, host 0 first. Its only seed is itself. */
+function drainedInTurn(): Hosts {
+  const cluster = new Hosts({ hosts: 3, seeds: [0] });
+  cluster.start(0, 1, 2);
   cluster.run(5 * SECOND);
-  cluster.do({ kind: 'command', host: 0, command: 'drain' });
-  cluster.run(10 * SECOND);
-  cluster.do({ kind: 'command', host: 1, command: 'drain' });
-  cluster.run(10 * SECOND);
-  t.deepEqual(cluster.liveCounts, [undefined, undefined]);
-  cluster.do({ ...START, host: 0 });
+  for (const host of [0, 1, 2]) {
+    cluster.do({ kind: 'command', host, command: 'drain' });
+    cluster.run(10 * SECOND);
+  }
+  return cluster;
+}
+
+test('nodes that have left their cluster wait for the one that stayed longer, which has the newest history', (t) => {
+  const cluster = drainedInTurn();
+  cluster.start(0);
+  cluster.run(30 * SECOND);
+  t.deepEqual(cluster.liveCounts, ['joining', undefined, undefined]);
+  cluster.start(1);
+  cluster.run(30 * SECOND);
+  t.deepEqual(cluster.liveCounts, ['joining', 'joining', undefined]);
+  cluster.start(2);
+  cluster.run(8 * SECOND);
+  t.deepEqual(cluster.liveCounts, [3, 3, 3]);
+});
+
+test('with `bootstrap`, the node that left first starts alone', (t) => {
+  const cluster = drainedInTurn();
+  cluster.options.set(0, { bootstrap: true });
+  cluster.start(0);
   cluster.run(5 * SECOND);
-  t.deepEqual(cluster.liveCounts, [1, undefined]);
+  t.deepEqual(cluster.liveCounts, [1, undefined, undefined]);
 });
 
 test('a seed that lost its disk learns of dead members, so that all nodes use one table', (t) => {

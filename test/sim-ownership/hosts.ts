@@ -3,7 +3,7 @@ import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { Core } from '../../lib/core/node.js';
 import { LAN } from '../../lib/sim/network-options.js';
-import { NodeProgram } from '../../lib/sim/ownership/node-program.js';
+import { NodeProgram, type NodeProgramOptions } from '../../lib/sim/ownership/node-program.js';
 import { World } from '../../lib/sim/world.js';
 import type { Fault } from '../../lib/sim/world-faults.js';
 
@@ -24,6 +24,8 @@ interface HostsOptions {
 
 export class Hosts {
   readonly world: World;
+  /** By host: what differs from the common options for the nodes that start there from now on. */
+  readonly options = new Map<number, Partial<NodeProgramOptions>>();
 
   constructor({ seed = 1, hosts, seeds, bootstrap = false, faults = [] }: HostsOptions) {
     const ignore = (): void => undefined;
@@ -49,6 +51,7 @@ export class Hosts {
               onMisbehaved: ignore,
               onStop: ignore,
             },
+            ...this.options.get(ports.host),
           },
           ports,
         ),
@@ -65,7 +68,19 @@ export class Hosts {
   }
 
   core(host: number): Core | undefined {
-    return (this.world.hosts[host]!.process?.program as NodeProgram | undefined)?.core;
+    return this.program(host)?.core;
+  }
+
+  program(host: number): NodeProgram | undefined {
+    return this.world.hosts[host]!.process?.program as NodeProgram | undefined;
+  }
+
+  url(host: number): string {
+    return this.world.hosts[host]!.url;
+  }
+
+  start(...hosts: number[]): void {
+    for (const host of hosts) this.do({ ...START, host });
   }
 
   /** By host: how many live members its table has, or its state if not serving; undefined if stopped. */

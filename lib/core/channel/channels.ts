@@ -85,8 +85,9 @@ export class Channels {
   // the members
 
   /** Adopts a table. `live` are the members that are alive. */
-  setTable(table: Table, live: readonly LivePeer[], now: number): void {
-    const { gained, lost } = this.copies.adopt(table, live, now);
+  /** `machines`: the size of the cluster, in which earlier identities of a node do not count. */
+  setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
+    const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, now);
     this.#takeover.onTable(now);

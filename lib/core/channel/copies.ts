@@ -90,7 +90,12 @@ export class Copies {
   }
 
   /** Adopts a table; returns the slots that this node owns from now on, and those that it does not own any more. */
-  adopt(table: Table, live: readonly LivePeer[], now: number): { readonly gained: Slot[]; readonly lost: Slot[] } {
+  adopt(
+    table: Table,
+    live: readonly LivePeer[],
+    now: number,
+    machines: number,
+  ): { readonly gained: Slot[]; readonly lost: Slot[] } {
     this.#table = table;
     this.#targets.clear();
     this.#changedAt = now;
@@ -102,7 +107,7 @@ export class Copies {
       peer.setGeneration(generation);
     }
     const { acks, whenShort } = this.#options;
-    const acceptsFewer = whenShort === 'accept' || (whenShort === 'auto' && table.members.length <= 2);
+    const acceptsFewer = whenShort === 'accept' || (whenShort === 'auto' && machines <= 2);
     this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
     return this.#takeRoles(table);

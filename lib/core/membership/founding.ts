@@ -9,13 +9,17 @@
  * - by two or more nodes, if the others stay away for `MAJORITY_WAIT_MS`;
  * - by one node, only if it expects no others, or if the operator has set `--bootstrap`.
  *
- * If a partition has led to two clusters, they merge when it heals. If the node at a seed's URL rejects this one, there is a
- * cluster already, and this node can only start another one alone, with `--bootstrap`.
+ * If a partition has led to two clusters, they merge when it heals. Three things hold a node back:
+ *
+ * - Seeds that reject it belong to a running cluster. Unless they are a minority, another one takes `--bootstrap`.
+ * - A seed runs a release that cannot work with this one. Two clusters would then share the same clients and never merge.
+ * - The node has left its cluster, so its history may be outdated. It waits for the members that stayed, or for `--bootstrap`.
  */
 import type { MemberRecord } from '../../wire/membership.js';
 import type { Gossip } from './gossip.js';
 import type { SavedMembership } from './memory.js';
 import type { MembershipOptions } from './options.js';
+import type { DialFailure } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
 /** How long a node searches for others before it starts a cluster alone. */
@@ -25,7 +29,7 @@ const MAJORITY_WAIT_MS = 15_000;
 
 const NOTHING_SAVED: SavedMembership = { members: [], hasLeft: false };
 
-type SeedState = 'untried' | 'self' | 'answered' | 'unreachable' | 'rejected';
+type SeedState = 'untried' | 'answered' | DialFailure;
 
 export interface FoundingParts {
   readonly view: MembershipView;
@@ -41,6 +45,8 @@ export class Founding {
   /** A group may start a cluster only if its size has not changed for this long, twice the normal time for an answer. */
   readonly #quietMs: number;
   readonly #seeds = new Map<string, SeedState>();
+  /** Includes this node's own URL, if the operator has listed it. */
+  readonly #seedCount: number;
   /** When this node started, plus the length of all stalls since, because a blocked node cannot meet others. */
   #startedAt = 0;
   /** When the first other node was met. */
@@ -54,12 +60,8 @@ export class Founding {
     this.#saved = options.savedMembership ?? NOTHING_SAVED;
     this.#bootstrap = options.bootstrap ?? false;
     this.#quietMs = 2 * options.timing.probeTimeoutMs;
-    for (const seed of options.seeds) if (seed !== options.url) this.#seeds.set(seed, 'untried');
-  }
-
-  /** URLs of the saved members. */
-  get formerUrls(): readonly string[] {
-    return this.#saved.members.map(({ url }) => url);
+    this.#seedCount = options.seeds.length + (options.omitsOwnSeed ? 1 : 0);
+    for (const seed of options.seeds) this.#seeds.set(seed, 'untried');
   }
 
   start(now: number): void {
@@ -77,9 +79,8 @@ export class Founding {
     if (seed !== undefined && this.#seeds.has(seed)) this.#seeds.set(seed, 'answered');
   }
 
-  onDialFailed(seed: string, why: 'refused' | 'timeout' | 'rejected' | 'self'): void {
-    if (!this.#seeds.has(seed)) return;
-    this.#seeds.set(seed, why === 'self' || why === 'rejected' ? why : 'unreachable');
+  onDialFailed(seed: string, why: DialFailure): void {
+    if (this.#seeds.has(seed)) this.#seeds.set(seed, why);
   }
 
   /**
@@ -91,11 +92,12 @@ export class Founding {
     const size = this.#parts.view.liveCount;
     if (size !== this.#size) this.#sizeChangedAt = now;
     this.#size = size;
+    if (this.#countSeeds('incompatible') > 0 || this.#mayBeOutdated) return false;
     if (size === 1) return this.#mayStartAlone(now);
     this.#metAt = Math.min(this.#metAt, now);
     if (agreedAt === undefined || agreedAt < this.#sizeChangedAt || now - this.#sizeChangedAt < this.#quietMs)
       return false;
-    if ([...this.#seeds.values()].includes('rejected')) return false;
+    if (this.#isRejected) return this.#bootstrap && now - this.#startedAt >= SEARCH_MS;
     return size * 2 > this.#expectedCount || now - this.#metAt >= MAJORITY_WAIT_MS;
   }
 
@@ -119,13 +121,30 @@ export class Founding {
   #mayStartAlone(now: number): boolean {
     if (this.#seeds.size === 0 && this.#saved.members.length === 0) return true;
     if (now - this.#startedAt < SEARCH_MS) return false;
-    return this.#bootstrap || this.#expectedCount === 1;
+    return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);
   }
 
-  /** The number of expected nodes, including this one. */
+  /** The number of expected nodes, including this one. Saved members with the same URL were one machine. */
   get #expectedCount(): number {
-    const others = [...this.#seeds.values()].filter((state) => state !== 'self').length;
-    return 1 + Math.max(others, this.#saved.hasLeft ? 0 : this.#saved.members.length);
+    const { url } = this.#parts.self.record;
+    const otherSeeds = [...this.#seeds].filter(([seed, state]) => seed !== url && state !== 'self');
+    return 1 + Math.max(otherSeeds.length, new Set(this.#saved.members.map((member) => member.url)).size);
+  }
+
+  /** Whether half of the seeds or more reject this node. Fewer may be strangers that have got the address of a seed. */
+  get #isRejected(): boolean {
+    const rejecting = this.#countSeeds('rejected');
+    return rejecting > 0 && rejecting * 2 >= this.#seedCount;
+  }
+
+  /** Whether a member that stayed when this node left is still away. */
+  get #mayBeOutdated(): boolean {
+    if (!this.#saved.hasLeft || this.#bootstrap) return false;
+    return this.#saved.members.some(({ id }) => !this.#parts.view.get(id)?.live);
+  }
+
+  #countSeeds(state: SeedState): number {
+    return [...this.#seeds.values()].filter((other) => other === state).length;
   }
 
   /** Whether another live member has finished joining. */

@@ -20,7 +20,7 @@ import { Reconnector } from './reconnector.js';
 import { compareVersions, type RecordVersion } from './record.js';
 import { Suspicions } from './suspicions.js';
 import { TableSchedule } from './table-schedule.js';
-import type { Member, MemberState, MembershipPorts } from './types.js';
+import type { DialFailure, Member, MemberState, MembershipPorts } from './types.js';
 import { UnmetMembers } from './unmet-members.js';
 import { type MemberEntry, MembershipView } from './view.js';
 
@@ -127,7 +127,7 @@ export class Membership {
       gossip: this.#gossip,
       isAuthentic: (record) => this.#ownRecord.isAuthentic(record),
     });
-    this.#reconnector = new Reconnector(options, this.#view, this.#founding.formerUrls, {
+    this.#reconnector = new Reconnector(options, this.#view, {
       random,
       dial: (url) => ports.dial(url),
       connect: (id, url) => ports.send(id, url, this.#suspicions.greeting(id)),
@@ -157,6 +157,18 @@ export class Membership {
 
   get(id: NodeId): Member | undefined {
     return this.#view.get(id);
+  }
+
+  /** Whether a link with `peer` may be used, although it was dialled at `url` to reach another member. */
+  belongs(peer: NodeId, url: string): boolean {
+    return this.#reconnector.belongs(peer, url);
+  }
+
+  /** The number of live members that have the URL of this one, itself included; 0 if it is not live. */
+  countAtUrlOf(id: NodeId): number {
+    const member = this.#view.get(id);
+    if (!member?.live) return 0;
+    return this.#view.entries.filter((entry) => entry.live && entry.record.url === member.record.url).length;
   }
 
   /** The members for the slot table: alive and draining ones, and failed ones until they are forgotten. */
@@ -267,8 +279,7 @@ export class Membership {
     this.#endInput();
   }
 
-  /** `dial` has failed. `rejected`: the node there does not accept this one; `self`: the URL leads back to this node. */
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'rejected' | 'self'): void {
+  onDialFailed(url: string, why: DialFailure): void {
     this.#founding.onDialFailed(url, why);
     if (why === 'self') this.#reconnector.onSeedIsSelf(url);
   }

@@ -10,7 +10,7 @@ const MAGIC = 'halod members 1';
 
 export interface SavedMembership {
   readonly members: readonly MemberRecord[];
-  /** This node left the cluster before it stopped. So it dials the other members, but may start a cluster without them. */
+  /** This node left the cluster before it stopped. The members stayed, so they may have newer history than this node. */
   readonly hasLeft: boolean;
 }
 

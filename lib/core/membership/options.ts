@@ -169,8 +169,10 @@ export interface MembershipOptions {
   readonly weight: number;
   readonly zone: string;
   readonly version: string;
-  /** URLs of nodes to join. Each is tried again and again until a live member is known to be there. */
+  /** URLs of nodes to join (reconnector.ts). The node's own URL belongs here only if it may lead to other nodes too. */
   readonly seeds: readonly string[];
+  /** The operator has listed this node's own URL too, and it is left out of `seeds`. */
+  readonly omitsOwnSeed?: boolean;
   /** The members that this node knew before it was restarted. */
   readonly savedMembership?: SavedMembership | null;
   /** This node may start a cluster alone if it reaches no other node. */

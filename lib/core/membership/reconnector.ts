@@ -2,8 +2,12 @@
  * Tries to reach lost nodes again: failed and forgotten members, and seeds whose URL leads to no live member. All nodes
  * together make a constant number of attempts per second, so the cost does not grow with the cluster. After a partition the
  * two halves find each other within seconds, whatever the seeds are. A node that is alone tries more often.
+ *
+ * A seed that has led to a member, or to this node, may lead to others too: it may be a DNS name or a load balancer. So it is
+ * still dialled now and then, unless it is the URL of another member.
  */
 import type { NodeId } from '../../wire/ids.js';
+import type { MemberRecord } from '../../wire/membership.js';
 import type { Random } from '../random.js';
 import type { MembershipOptions, MembershipTiming } from './options.js';
 import type { MembershipView } from './view.js';
@@ -17,6 +21,8 @@ const DIALS_MAX = 16;
 const DIAL_INTERVAL_MIN_MS = 500;
 /** While there are failed members, one in this many attempts to reach a lost member goes to a forgotten one. */
 const FORGOTTEN_EVERY = 10;
+/** With one in this many attempts, a seed that has answered is dialled as well. */
+const ANSWERED_SEED_EVERY = 3;
 
 export interface ReconnectorPorts {
   /** Opens a link to a member by its record's URL. */
@@ -31,8 +37,8 @@ export class Reconnector {
   readonly #view: MembershipView;
   readonly #selfUrl: string;
   readonly #seeds: readonly string[];
-  /** URLs of the members that this node knew before its restart, used while it is alone. */
-  readonly #formerUrls: readonly string[];
+  /** The members that this node knew before its restart. They are dialled while it is alone. */
+  readonly #formerMembers: readonly MemberRecord[];
   /** Seeds that led back to this node when they were last dialled. A DNS name may lead to another node later. */
   readonly #ownSeeds = new Set<string>();
   readonly #ports: ReconnectorPorts;
@@ -41,19 +47,22 @@ export class Reconnector {
   #seedRetryMs = SEED_RETRY_MIN_MS;
   dueAt = Number.POSITIVE_INFINITY;
 
-  constructor(
-    options: MembershipOptions,
-    view: MembershipView,
-    formerUrls: readonly string[],
-    ports: ReconnectorPorts,
-  ) {
-    const { timing, url: selfUrl, seeds } = options;
-    this.#timing = timing;
+  constructor(options: MembershipOptions, view: MembershipView, ports: ReconnectorPorts) {
+    this.#timing = options.timing;
     this.#view = view;
-    this.#selfUrl = selfUrl;
-    this.#seeds = seeds.filter((url) => url !== selfUrl);
-    this.#formerUrls = formerUrls.filter((url) => url !== selfUrl && !seeds.includes(url));
+    this.#selfUrl = options.url;
+    this.#seeds = options.seeds;
+    this.#formerMembers = options.savedMembership?.members ?? [];
     this.#ports = ports;
+  }
+
+  /**
+   * Whether `peer` belongs to this cluster, although it has answered at `url` in place of another member. Addresses are reused,
+   * also by other clusters with the same secrets, so only a seed may lead to an unknown node.
+   */
+  belongs(peer: NodeId, url: string): boolean {
+    if (this.#seeds.includes(url) || this.#view.recordOf(peer) !== undefined) return true;
+    return this.#formerMembers.some(({ id }) => id === peer);
   }
 
   start(now: number): void {
@@ -67,7 +76,7 @@ export class Reconnector {
     this.#ownSeeds.delete(url);
   }
 
-  /** The URL leads to this node itself, so it is only dialled again while this node is alone. */
+  /** The URL leads to this node itself, so no node is missing there. */
   onSeedIsSelf(url: string): void {
     if (this.#seeds.includes(url)) this.#ownSeeds.add(url);
   }
@@ -82,7 +91,9 @@ export class Reconnector {
       return;
     }
     this.#seedRetryMs = SEED_RETRY_MIN_MS;
-    const absent = this.#absentSeeds();
+    const { absent, answered } = this.#sortSeeds();
+    if (answered.length > 0 && random.below(ANSWERED_SEED_EVERY) === 0)
+      this.#ports.dial(answered[random.below(answered.length)] as string);
     // half of the attempts go to absent seeds, if there are any
     if (absent.length > 0 && random.below(2) === 0) this.#ports.dial(absent[random.below(absent.length)] as string);
     else this.#dialLost(now);
@@ -93,20 +104,28 @@ export class Reconnector {
 
   #dialAll(): void {
     for (const url of this.#seeds) this.#ports.dial(url);
-    const { length } = this.#formerUrls;
-    const start = length > DIALS_MAX ? this.#ports.random.below(length) : 0;
-    for (let i = 0; i < Math.min(length, DIALS_MAX); i++)
-      this.#ports.dial(this.#formerUrls[(start + i) % length] as string);
+    const former = this.#formerMembers.filter(({ url }) => url !== this.#selfUrl && !this.#seeds.includes(url));
+    const start = former.length > DIALS_MAX ? this.#ports.random.below(former.length) : 0;
+    for (let i = 0; i < Math.min(former.length, DIALS_MAX); i++) {
+      const { id, url } = former[(start + i) % former.length] as MemberRecord;
+      this.#ports.connect(id, url);
+    }
   }
 
-  #absentSeeds(): readonly string[] {
-    if (this.#seeds.length === 0) return this.#seeds;
-    const present = new Set<string>([this.#selfUrl]);
-    for (const entry of this.#view.entries) if (entry.live) present.add(entry.record.url);
-    return this.#seeds.filter((url) => {
+  /** The seeds that may lead to an unknown node: those where no live member is known, and those where one has answered. */
+  #sortSeeds(): { absent: string[]; answered: string[] } {
+    const sorted = { absent: [] as string[], answered: [] as string[] };
+    if (this.#seeds.length === 0) return sorted;
+    const memberUrls = new Set<string>();
+    for (const entry of this.#view.entries) if (entry.live) memberUrls.add(entry.record.url);
+    for (const url of this.#seeds) {
       const peer = this.#seedPeers.get(url);
-      return !present.has(url) && !this.#ownSeeds.has(url) && !(peer !== undefined && this.#view.get(peer)?.live);
-    });
+      if (url === this.#selfUrl) sorted.answered.push(url);
+      else if (memberUrls.has(url)) continue;
+      else if (this.#ownSeeds.has(url) || (peer !== undefined && this.#view.get(peer)?.live)) sorted.answered.push(url);
+      else sorted.absent.push(url);
+    }
+    return sorted;
   }
 
   #dialLost(now: number): void {

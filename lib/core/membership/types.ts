@@ -22,10 +22,17 @@ export function isLive({ state }: Pick<Member, 'state'>): boolean {
   return state !== 'failed' && state !== 'left' && state !== 'forgotten';
 }
 
+/**
+ * Why a seed led to no other node. `refused`: no node is there. `timeout`: no answer, or another error of the connection.
+ * `rejected`: a node refused this one in the handshake. `incompatible`: it runs a release that cannot work with this one.
+ * `self`: the seed leads back to this node.
+ */
+export type DialFailure = 'refused' | 'timeout' | 'rejected' | 'incompatible' | 'self';
+
 export interface MembershipPorts {
   /** Sends over the link with `to`, or opens one to `url`. If that fails, the message is lost and `onLinkDown` says why. */
   send(to: NodeId, url: string, message: MembershipMessage): void;
-  /** Opens a link to the node at this URL: a seed, or a member that this node knew before its restart. */
+  /** Opens a link to whichever nodes answer at this seed. */
   dial(url: string): void;
   /** Closes the link to a peer that was declared failed or has restarted. */
   close(peer: NodeId): void;

@@ -6,6 +6,7 @@ import type { Duplex } from 'node:stream';
 import type { NodeOptions } from '../../config/options.js';
 import { checkSameMachine, DEFAULT_PATH, type Embedding } from '../embedding.js';
 import type { PeerLinks } from '../links/peer-links.js';
+import { isWildcard } from '../listen-url.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
 import { Certificate } from '../tls/certificate.js';
@@ -53,6 +54,8 @@ export class Listeners {
     if (context.url.startsWith('https:') && this.#options.tlsCert !== '' && !this.certificate.isValidFor(context.url)) {
       this.#warn(`the TLS certificate is not for ${context.url}; set --advertise to an address that it names`);
     }
+    if (isWildcard(new URL(context.url).hostname))
+      this.#warn(`no other machine can connect to ${context.url}; set --advertise to an address of this machine`);
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public');
     await this.#admin?.endpoint.prepare(context, links, 'all');
   }

@@ -179,5 +179,8 @@ function open(cipher: LinkCipher, bytes: Uint8Array): Uint8Array {
 }
 
 function wrongSecret(): HandshakeError {
-  return new HandshakeError('secret', 'both nodes need the same cluster secret and the same API key');
+  return new HandshakeError(
+    'secret',
+    'both nodes need the same cluster secret and the same API key, and the same name in --cluster',
+  );
 }

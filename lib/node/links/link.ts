@@ -2,17 +2,19 @@
  * One WebSocket to another node: first the handshake, then frames in both directions. peer-links.ts decides which of two
  * links to the same node stays, and reports links to the core.
  */
+import type { IncomingMessage } from 'node:http';
 import type { RawData, WebSocket } from 'ws';
 import { CLOSE } from '../../wire/errors.js';
 import { HandshakeError, type Refusal, type RefusalCode, type Role, refusalReason } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
+import { escapeControls } from '../log.js';
 import { binaryFrame, maskedFrame } from '../transports/frames.js';
 import { bypassesWs, limitPayload, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
 import type { LinkCipher } from './link-cipher.js';
 
 /**
- * Why a link ended. `refused`: nothing listens at the address. `rejected`: one of the nodes ended it for the reason in `code`, in
+ * Why a link ended. `refused`: no node listens at the address. `rejected`: one of the nodes ended it for the reason in `code`, in
  * the handshake or later. `timeout`: no answer, or another error of the connection. `closed`: any other end.
  */
 export interface LinkEnd {
@@ -21,6 +23,8 @@ export interface LinkEnd {
   readonly text: string;
   /** True unless the other side closed the link. */
   readonly endedByUs: boolean;
+  /** A server answered at the address, but not as a node. */
+  readonly isForeign?: boolean;
 }
 
 /** Whether the node is certainly not there: nothing listens at its address, or what listens there has refused for good. */
@@ -70,6 +74,7 @@ export class PeerLink {
   #timer: NodeJS.Timeout;
   #end: LinkEnd | null = null;
   #isClosed = false;
+  #hasSpoken = false;
 
   /** `secretIndex`: the index of the secret that a dialer uses. */
   constructor(socket: WebSocket, role: Role, remote: string, self: LocalNode, owner: LinkOwner, secretIndex = 0) {
@@ -85,11 +90,7 @@ export class PeerLink {
     socket.on('pong', () => {
       this.missedKeepAlives = 0;
     });
-    socket.on('unexpected-response', (request, response) => {
-      this.#setEnd('rejected', 'protocol', `it answered with HTTP ${response.statusCode}`);
-      request.destroy();
-      this.#finish();
-    });
+    socket.on('unexpected-response', (_request, response) => this.#onHttpAnswer(response));
     socket.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code === 'ECONNREFUSED') this.#setEnd('refused', '', 'connection refused');
       else this.#setEnd('timeout', '', error.message);
@@ -101,6 +102,11 @@ export class PeerLink {
   /** The other node; null until it has proved its identity. */
   get peer(): LinkPeer | null {
     return this.#peer;
+  }
+
+  /** Whether the other side has sent a message yet. */
+  get hasSpoken(): boolean {
+    return this.#hasSpoken;
   }
 
   get isUp(): boolean {
@@ -167,6 +173,7 @@ export class PeerLink {
     this.#awaitingSince = 0;
     if (this.#end !== null) return;
     if (this.#handshake === null) return this.#onFrame(data, isBinary);
+    this.#hasSpoken = true;
     let step: HandshakeStep;
     try {
       if (!isBinary) throw new HandshakeError('protocol', 'messages between nodes must be binary');
@@ -176,6 +183,18 @@ export class PeerLink {
       return this.reject(isExpected ? error.refusal : { code: 'protocol', text: 'a message cannot be read' });
     }
     this.#onStep(step);
+  }
+
+  /** A web server, a proxy without a node behind it, or a node that does not let this one begin the handshake. */
+  #onHttpAnswer(response: IncomingMessage): void {
+    const finish = (body?: Buffer): void => {
+      const text = `it answered with HTTP ${response.statusCode}: ${explainHttpAnswer(body)}`;
+      this.#end ??= { kind: 'refused', code: '', text, endedByUs: true, isForeign: true };
+      this.#socket.terminate();
+      this.#finish();
+    };
+    response.once('data', finish).once('close', finish);
+    response.on('error', () => undefined);
   }
 
   #onStep(step: HandshakeStep): void {
@@ -252,4 +271,15 @@ export class PeerLink {
     clearTimeout(this.#timer);
     this.#owner.onEnd(this, this.#end!);
   }
+}
+
+/** The message of a node's own error, which fits into the first piece of the body. */
+function explainHttpAnswer(body: Buffer | undefined): string {
+  try {
+    const { code, message } = JSON.parse(String(body)).error;
+    if (code === 'forbidden' && typeof message === 'string') return escapeControls(message.slice(0, 200));
+  } catch {
+    // any other body comes from another program
+  }
+  return 'no node serves there; check the port and the path';
 }

@@ -7,15 +7,17 @@ import type { IncomingMessage } from 'node:http';
 import type { LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { WebSocket } from 'ws';
+import type { DialFailure } from '../../core/membership/types.js';
 import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Log } from '../log.js';
 import { NEW_LINK_PAYLOAD_MAX } from '../transports/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
+import { rejectIfFirstRelease } from './first-release.js';
 import type { LinkPeer, LocalNode } from './handshake.js';
 import { isGone, type LinkEnd, type LinkOwner, PeerLink } from './link.js';
-import { type DialFailure, SeedDials } from './seed-dials.js';
+import { SeedDials } from './seed-dials.js';
 import { addressOf, UnprovenLinks } from './unproven-links.js';
 import { ProtocolViolations } from './violations.js';
 
@@ -23,13 +25,16 @@ export interface PeerLinksPorts {
   /** For connections to nodes at https URLs. */
   tls(): ConnectionOptions;
   /** `dialled`: the seed, if `dial` opened this link. */
-  onUp(peer: NodeId, generation: Generation, dialled: string | undefined): void;
+  onUp(peer: LinkPeer, dialled: string | undefined): void;
   /** `refused`: the peer is gone from its URL. `idle`: the link was closed on purpose or replaced, so the peer may be fine. */
   onDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle'): void;
-  /** `text` is the reason, for operators. */
-  onDialFailed(url: string, why: DialFailure, text: string): void;
-  /** The history limits of the node at `url` differ from this node's. */
-  onOtherRetention(url: string): void;
+  onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void;
+  /** A link has ended before it was up. `seed`: the one that it was dialled for. */
+  onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, seed: string | undefined): void;
+  /** Whether a link with `peer` may be used, although it was dialled at `url` to reach another node. */
+  belongs(peer: NodeId, url: string): boolean;
+  /** The number of live members that have the URL of this one, itself included; 0 if it is not live. */
+  countAtUrlOf(peer: NodeId): number;
   onFrame(peer: NodeId, bytes: Uint8Array): void;
   /** This node sent the peer something a while ago, and has received nothing since. */
   onQuiet(peer: NodeId): void;
@@ -46,12 +51,16 @@ interface WaitingFrames {
   bytes: number;
   /** The link that is being opened for them. */
   link: PeerLink | null;
+  /** How often another node has answered at the URL. */
+  misses: number;
 }
 
 /** How a link was dialled: where, and with which of `LocalNode.secrets`. */
 interface Dialled {
   readonly address: Address;
   readonly secretIndex: number;
+  /** The node that is wanted; undefined for a seed. */
+  readonly wanted: NodeId | undefined;
 }
 
 interface Backoff {
@@ -70,7 +79,14 @@ const PROBE_AFTER_SILENCE_MS = 400;
 const CLOSE_AFTER_SILENCE_MS = 600;
 /** How long a failed dial is remembered after its backoff is over. */
 const BACKOFF_MEMORY_MS = 60_000;
+/**
+ * If several members share a URL, as workers of `node:cluster` do, a dial reaches any of them. So it is repeated at once, up to
+ * this many times for each of them. Even if they are picked at random, a live member is then missed once in 3,000 times.
+ */
+const MISSES_PER_MEMBER = 8;
+const MISSES_MAX = 256;
 
+const STRANGER_REFUSAL: Refusal = { code: 'stranger', text: 'another node was expected at this address' };
 const SELF_REFUSAL: Refusal = { code: 'self', text: 'this is the node itself' };
 
 export class PeerLinks implements LinkOwner {
@@ -98,9 +114,11 @@ export class PeerLinks implements LinkOwner {
     this.#ports = ports;
     this.#log = log;
     this.#seeds = new SeedDials({
-      open: (address) => (this.#stopped ? null : this.#open(address)),
-      failed: (seed, why, text) => {
-        if (!this.#stopped) ports.onDialFailed(seed, why, text);
+      ownUrl: self.url,
+      open: (address) => (this.#stopped ? null : this.#open({ address, secretIndex: 0, wanted: undefined })),
+      isLinked: (id) => id === self.identity.id || this.#up.has(id),
+      failed: (seed, why, end) => {
+        if (!this.#stopped) ports.onDialFailed(seed, why, end);
       },
     });
     this.#keepAlive = setInterval(() => this.#checkKeepAlives(), KEEP_ALIVE_INTERVAL_MS);
@@ -118,7 +136,7 @@ export class PeerLinks implements LinkOwner {
     let waiting = this.#waitingFrames.get(peer);
     if (waiting === undefined) {
       if ((this.#backoff.get(peer)?.until ?? 0) > performance.now()) return;
-      waiting = { url, frames: [], bytes: 0, link: null };
+      waiting = { url, frames: [], bytes: 0, link: null, misses: 0 };
       this.#waitingFrames.set(peer, waiting);
       this.#connect(peer, waiting);
     }
@@ -183,6 +201,8 @@ export class PeerLinks implements LinkOwner {
     if (this.#violations.isQuarantined(peer.id, performance.now())) {
       return { code: 'quarantined', text: 'this node broke the protocol repeatedly' };
     }
+    const { wanted = peer.id } = this.#dialled.get(link) ?? {};
+    if (wanted !== peer.id && !this.#ports.belongs(peer.id, link.remote)) return STRANGER_REFUSAL;
     // a listener compares in `onReady`, when it has proved its identity, so that the dialer can trust the refusal
     const refusal = link.role === 'dialer' ? this.#compareWithExisting(link, peer) : null;
     // an older process of the peer is accepted for one frame: the proof that it was replaced
@@ -218,12 +238,9 @@ export class PeerLinks implements LinkOwner {
     const waiting = this.#waitingFrames.get(peer.id);
     this.#waitingFrames.delete(peer.id);
     for (const frame of waiting?.frames ?? []) link.send(frame);
-    if (peer.retention !== this.#self.settings.retention) this.#ports.onOtherRetention(peer.url);
-    this.#ports.onUp(peer.id, peer.generation, seed);
-    // if the link was dialled to reach another node, that node is no longer at this address
-    const end: LinkEnd = { kind: 'refused', code: '', text: `${peer.id} answers there now`, endedByUs: true };
-    for (const [intended, waiting] of this.#waitingFrames)
-      if (waiting.link === link) this.#giveUp(intended, waiting, end);
+    this.#ports.onUp(peer, seed);
+    // the link may have been dialled to reach another node
+    for (const [wanted, waiting] of this.#waitingFrames) if (waiting.link === link) this.#onMiss(wanted, waiting);
     return null;
   }
 
@@ -246,8 +263,13 @@ export class PeerLinks implements LinkOwner {
       const isExpected = end.code === 'unneeded' || end.code === 'duplicate';
       this.#ports.onDown(id, isExpected ? 'idle' : 'closed');
     }
+    if (link.upAt === 0 && !this.#stopped) this.#ports.onHandshakeFailed(link, end, this.#seeds.seedOf(link));
     this.#seeds.settle(link, end);
-    for (const [peer, waiting] of this.#waitingFrames) if (waiting.link === link) this.#giveUp(peer, waiting, end);
+    for (const [wanted, waiting] of this.#waitingFrames) {
+      if (waiting.link !== link) continue;
+      if (id !== undefined && id !== wanted) this.#onMiss(wanted, waiting);
+      else this.#giveUp(wanted, waiting, end);
+    }
   }
 
   get #all(): PeerLink[] {
@@ -287,13 +309,21 @@ export class PeerLinks implements LinkOwner {
   }
 
   #connect(peer: NodeId, waiting: WaitingFrames): void {
-    waiting.link = this.#open({ url: peerUrlOf(waiting.url), ip: undefined, label: waiting.url });
+    const address = { url: peerUrlOf(waiting.url), ip: undefined, label: waiting.url };
+    waiting.link = this.#open({ address, secretIndex: 0, wanted: peer });
     if (waiting.link === null) {
       // the core is the caller, and must return first
       setImmediate(() =>
         this.#giveUp(peer, waiting, { kind: 'timeout', code: '', text: 'no URL to dial', endedByUs: true }),
       );
     }
+  }
+
+  /** Another node has answered at the URL of `peer`. Either they share it, or `peer` is no longer there. */
+  #onMiss(peer: NodeId, waiting: WaitingFrames): void {
+    const missesMax = Math.min(MISSES_MAX, MISSES_PER_MEMBER * this.#ports.countAtUrlOf(peer));
+    if (!this.#stopped && ++waiting.misses < missesMax) return this.#connect(peer, waiting);
+    this.#giveUp(peer, waiting, { kind: 'refused', code: '', text: 'another node answers there', endedByUs: true });
   }
 
   #giveUp(peer: NodeId, waiting: WaitingFrames, end: LinkEnd): void {
@@ -314,7 +344,7 @@ export class PeerLinks implements LinkOwner {
   #tryNextSecret(link: PeerLink): boolean {
     const dialled = this.#dialled.get(link);
     if (dialled === undefined || this.#stopped || dialled.secretIndex + 1 >= this.#self.secrets.length) return false;
-    const newLink = this.#open(dialled.address, dialled.secretIndex + 1);
+    const newLink = this.#open({ ...dialled, secretIndex: dialled.secretIndex + 1 });
     if (newLink === null) return false;
     this.#endHandshake(link);
     this.#seeds.replace(link, newLink);
@@ -322,10 +352,19 @@ export class PeerLinks implements LinkOwner {
     return true;
   }
 
-  #open(address: Address, secretIndex = 0): PeerLink | null {
-    let socket: WebSocket;
+  #open(dialled: Dialled): PeerLink | null {
+    const { address, secretIndex } = dialled;
+    const socket = this.#openSocket(address);
+    if (socket === null) return null;
+    const link = new PeerLink(socket, 'dialer', address.label, this.#self, this, secretIndex);
+    this.#dialled.set(link, dialled);
+    socket.once('open', () => rejectIfFirstRelease(link, () => (this.#stopped ? null : this.#openSocket(address))));
+    return link;
+  }
+
+  #openSocket(address: Address): WebSocket | null {
     try {
-      socket = new WebSocket(address.url, PEER_SUBPROTOCOL, {
+      return new WebSocket(address.url, PEER_SUBPROTOCOL, {
         perMessageDeflate: false,
         maxPayload: NEW_LINK_PAYLOAD_MAX,
         handshakeTimeout: LIMITS.handshakeMs,
@@ -338,9 +377,6 @@ export class PeerLinks implements LinkOwner {
       this.#log('links', `${address.url}: ${(error as Error).message}`);
       return null;
     }
-    const link = new PeerLink(socket, 'dialer', address.label, this.#self, this, secretIndex);
-    this.#dialled.set(link, { address, secretIndex });
-    return link;
   }
 
   #reportClosing(peer: NodeId): void {

@@ -1,29 +1,43 @@
 /** Dials seeds, each at all current addresses of its name. */
+import type { DialFailure } from '../../core/membership/types.js';
+import { isOtherRelease } from '../../wire/handshake.js';
+import type { NodeId } from '../../wire/ids.js';
 import { type Address, resolveAddresses } from './addresses.js';
 import type { LinkEnd, PeerLink } from './link.js';
 
-/** `refused`: nothing listens there. `rejected`: a node ended the handshake. `self`: all addresses led to this node. */
-export type DialFailure = 'refused' | 'timeout' | 'rejected' | 'self';
+/**
+ * A seed that is the node's own URL leads to any of the nodes that share it. So it is first dialled with this many connections,
+ * which a load balancer, or the primary process of `node:cluster`, hands to the nodes in turn.
+ */
+const OWN_URL_CONNECTIONS = 12;
+/** If the addresses of a seed fail in different ways, the later one in this list is reported. */
+const BY_IMPORTANCE: readonly DialFailure[] = ['self', 'refused', 'timeout', 'rejected', 'incompatible'];
 
 export interface SeedDialsPorts {
+  readonly ownUrl: string;
   open(address: Address): PeerLink | null;
+  /** Whether the node is this one, or has a link with it. */
+  isLinked(id: NodeId): boolean;
   /** No address of the seed led to a link with another node. */
-  failed(seed: string, why: DialFailure, text: string): void;
+  failed(seed: string, why: DialFailure, end: LinkEnd): void;
 }
 
 interface Dial {
+  readonly seed: string;
   /** Links still in the handshake. */
   pending: number;
   /** There is a link to another node at one of the addresses. */
   reached: boolean;
-  /** The last failure, except links to this node. */
+  /** The most important failure so far. */
   failure: LinkEnd | null;
 }
 
 export class SeedDials {
   readonly #ports: SeedDialsPorts;
   readonly #dials = new Map<string, Dial>();
-  readonly #seedOf = new Map<PeerLink, string>();
+  readonly #links = new Map<PeerLink, { readonly dial: Dial; readonly label: string }>();
+  /** For each seed, the node that last answered at each of its addresses. */
+  readonly #answers = new Map<string, Map<string, NodeId>>();
 
   constructor(ports: SeedDialsPorts) {
     this.#ports = ports;
@@ -31,59 +45,86 @@ export class SeedDials {
 
   dial(seed: string): void {
     if (this.#dials.has(seed)) return;
-    this.#dials.set(seed, { pending: 0, reached: false, failure: null });
+    const dial: Dial = { seed, pending: 0, reached: false, failure: null };
+    this.#dials.set(seed, dial);
     resolveAddresses(seed).then(
-      (addresses) => this.#openAll(seed, addresses),
-      (error: Error) => this.#fail(seed, 'timeout', error.message),
+      (addresses) => this.#openAll(dial, this.#choose(dial, addresses)),
+      (error: Error) => this.#finish(dial, error.message),
     );
   }
 
   /** The seed that `link` was dialled for, until `settle`. */
   seedOf(link: PeerLink): string | undefined {
-    return this.#seedOf.get(link);
+    return this.#links.get(link)?.dial.seed;
   }
 
   /** Call it when `newLink` dials the address of `link` again. */
   replace(link: PeerLink, newLink: PeerLink): void {
-    const seed = this.#seedOf.get(link);
-    if (seed === undefined) return;
-    this.#seedOf.delete(link);
-    this.#seedOf.set(newLink, seed);
+    const target = this.#links.get(link);
+    if (target === undefined) return;
+    this.#links.delete(link);
+    this.#links.set(newLink, target);
   }
 
   /** Call it when a link is up (`end` is null) or has ended. A seed has failed when the links to all its addresses have. */
   settle(link: PeerLink, end: LinkEnd | null): void {
-    const seed = this.#seedOf.get(link);
-    if (seed === undefined) return;
-    this.#seedOf.delete(link);
-    const dial = this.#dials.get(seed)!;
+    const target = this.#links.get(link);
+    if (target === undefined) return;
+    this.#links.delete(link);
+    const { dial, label } = target;
+    if (link.peer !== null) this.#answers.get(dial.seed)!.set(label, link.peer.id);
     // a duplicate ended because there is already a link
     if (end === null || end.code === 'duplicate') dial.reached = true;
-    // do not trust the other side if it says `self`
-    else if (!(end.endedByUs && end.code === 'self')) dial.failure = end;
-    if (--dial.pending > 0) return;
-    const { failure, reached } = dial;
-    if (reached) this.#dials.delete(seed);
-    else if (failure === null) this.#fail(seed, 'self', 'this is the node itself');
-    else {
-      const why = failure.kind === 'closed' ? 'timeout' : failure.kind;
-      this.#fail(seed, why, failure.code ? `${failure.code}: ${failure.text}` : failure.text);
-    }
+    else if (dial.failure === null || importanceOf(end) >= importanceOf(dial.failure)) dial.failure = end;
+    if (--dial.pending === 0) this.#finish(dial);
   }
 
-  #openAll(seed: string, addresses: readonly Address[]): void {
-    const dial = this.#dials.get(seed)!;
+  /** The addresses where no linked node is known, and one of the others, because a single address can lead to many nodes too. */
+  #choose(dial: Dial, addresses: readonly Address[]): readonly Address[] {
+    const previous = this.#answers.get(dial.seed);
+    const answers = new Map<string, NodeId>();
+    this.#answers.set(dial.seed, answers);
+    if (previous === undefined && dial.seed === this.#ports.ownUrl && addresses.length === 1)
+      return Array(OWN_URL_CONNECTIONS).fill(addresses[0]);
+    for (const { label } of addresses) {
+      const id = previous?.get(label);
+      if (id !== undefined && this.#ports.isLinked(id)) answers.set(label, id);
+    }
+    const known = addresses.filter(({ label }) => answers.has(label));
+    // at most one of them is this node
+    dial.reached = new Set(answers.values()).size > 1;
+    const again = known[Math.floor(Math.random() * known.length)];
+    return addresses.filter((address) => address === again || !answers.has(address.label));
+  }
+
+  #openAll(dial: Dial, addresses: readonly Address[]): void {
     for (const address of addresses) {
       const link = this.#ports.open(address);
       if (link === null) continue;
       dial.pending++;
-      this.#seedOf.set(link, seed);
+      this.#links.set(link, { dial, label: address.label });
     }
-    if (dial.pending === 0) this.#fail(seed, 'timeout', 'there is no address to dial');
+    if (dial.pending === 0) this.#finish(dial);
   }
 
-  #fail(seed: string, why: DialFailure, text: string): void {
+  #finish({ seed, reached, failure }: Dial, text = 'there is no address to dial'): void {
     this.#dials.delete(seed);
-    this.#ports.failed(seed, why, text);
+    if (reached) return;
+    const end = failure ?? { kind: 'timeout', code: '', text, endedByUs: true };
+    this.#ports.failed(seed, failureOf(end), end);
   }
+}
+
+function failureOf(end: LinkEnd): DialFailure {
+  if (end.kind !== 'rejected') return end.kind === 'refused' ? 'refused' : 'timeout';
+  // do not trust the other side if it says `self`
+  if (end.endedByUs && end.code === 'self') return 'self';
+  if (isOtherRelease(end)) return 'incompatible';
+  // only a node refuses in the handshake; any WebSocket server can break the protocol or close with a code of its own
+  if (['secret', 'differs', 'quarantined', 'superseded'].includes(end.code)) return 'rejected';
+  return end.code === 'timeout' || end.code === 'busy' ? 'timeout' : 'refused';
+}
+
+function importanceOf(end: LinkEnd): number {
+  return BY_IMPORTANCE.indexOf(failureOf(end));
 }

@@ -9,7 +9,7 @@ import { Packr } from 'msgpackr';
 import { hashText } from '../../core/membership/hash.js';
 import type { Membership } from '../../core/membership/membership.js';
 import type { MembershipFeatures, MembershipOptions, MembershipTiming } from '../../core/membership/options.js';
-import type { MemberState, MembershipPorts } from '../../core/membership/types.js';
+import type { DialFailure, MemberState, MembershipPorts } from '../../core/membership/types.js';
 import type { NodeId } from '../../wire/ids.js';
 import {
   decodeMembership,
@@ -146,8 +146,7 @@ export class MemberProgram implements Program {
     const lastGeneration = (ports.disk.get('generation') as number | undefined) ?? 0;
     this.generation = Math.max(lastGeneration + 1, Math.floor(ports.wallNow()));
     ports.disk.set('generation', this.generation);
-    const seeds = options.seeds(ports.host);
-    const hasOtherSeeds = seeds.some((seed) => seed !== ports.url);
+    const seeds = options.seeds(ports.host).filter((seed) => seed !== ports.url);
     this.membership = new options.membershipClass(
       {
         cluster: 'sim',
@@ -159,7 +158,7 @@ export class MemberProgram implements Program {
         zone: '',
         version: '1.0.0',
         seeds,
-        state: options.startAsMember || !hasOtherSeeds ? 'alive' : 'joining',
+        state: options.startAsMember || seeds.length === 0 ? 'alive' : 'joining',
         timing: options.timing,
         ...(options.features ? { features: options.features } : {}),
       },
@@ -226,7 +225,7 @@ export class MemberProgram implements Program {
     this.#reportTableIfDue(now);
   }
 
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'self'): void {
+  onDialFailed(url: string, why: DialFailure): void {
     this.membership.onDialFailed(url, why);
   }
 

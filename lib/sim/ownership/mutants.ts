@@ -111,7 +111,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'a node that reaches no other founds a cluster',
     file: 'membership/founding',
-    find: 'return this.#bootstrap || this.#expectedCount === 1;',
+    find: 'return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);',
     replace: 'return true;',
     rule: 'one cluster is founded',
     scenarios: 'churn',

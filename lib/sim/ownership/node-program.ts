@@ -7,6 +7,7 @@ import type { NodePorts, NodeState } from '../../core/api.js';
 import type { ChannelsOptions } from '../../core/channel/options.js';
 import type { ClusterEvent } from '../../core/events.js';
 import type { MembershipTiming } from '../../core/membership/options.js';
+import type { DialFailure } from '../../core/membership/types.js';
 import type { Core } from '../../core/node.js';
 import type { CoreOptions } from '../../core/parts.js';
 import { SCALING_DEFAULTS } from '../../core/scaling/options.js';
@@ -37,6 +38,10 @@ export interface NodeProgramOptions {
   readonly channels: ChannelsOptions;
   readonly timing: MembershipTiming;
   readonly seeds: readonly string[];
+  /** The number that gives the node its key and id; by default that of its host. */
+  readonly identity?: number;
+  /** The URL that the node advertises; by default that of its host. */
+  readonly advertise?: string;
   readonly bootstrap?: boolean;
   readonly drainTimeoutMs: number;
   readonly listener: NodeProgramListener;
@@ -47,6 +52,8 @@ export class NodeProgram implements Program {
   readonly generation: number;
   readonly host: number;
   readonly core: Core;
+  /** The URLs of the members that the core has reported as alive but out of reach. */
+  readonly unreachable = new Set<string>();
   /** By the process's own clock. */
   startedAt = 0;
   readonly #ports: ProcessPorts;
@@ -60,8 +67,8 @@ export class NodeProgram implements Program {
     this.#ports = ports;
     this.#listener = options.listener;
     this.host = ports.host;
-    this.id = idOfNumber(ports.host);
-    const key = keyOfNumber(ports.host);
+    this.id = idOfNumber(options.identity ?? ports.host);
+    const key = keyOfNumber(options.identity ?? ports.host);
     const lastGeneration = (ports.disk.get('generation') as number | undefined) ?? 0;
     this.generation = Math.max(lastGeneration + 1, Math.floor(ports.wallNow()));
     ports.disk.set('generation', this.generation);
@@ -72,11 +79,12 @@ export class NodeProgram implements Program {
           id: this.id,
           key,
           generation: this.generation,
-          url: ports.url,
+          url: options.advertise ?? ports.url,
           weight: 1 + (ports.host % 3),
           zone: ports.host % 2 === 0 ? 'a' : 'b',
           version: '1.0.0',
           seeds: options.seeds.filter((url) => url !== ports.url),
+          omitsOwnSeed: options.seeds.includes(ports.url),
           bootstrap: options.bootstrap ?? false,
           timing: options.timing,
         },
@@ -118,9 +126,13 @@ export class NodeProgram implements Program {
     this.#endTurn(now);
   }
 
-  onDialFailed(url: string, why: 'refused' | 'timeout' | 'self', now: number): void {
+  onDialFailed(url: string, why: DialFailure, now: number): void {
     this.core.onDialFailed(url, why, now);
     this.#endTurn(now);
+  }
+
+  belongs(peer: string, url: string): boolean {
+    return this.core.membership.belongs(peer as NodeId, url);
   }
 
   onMessage(from: string, message: unknown, now: number): void {
@@ -162,6 +174,7 @@ export class NodeProgram implements Program {
         this.#cutLinks.add(peer);
         ports.close(peer);
       },
+      onUnreachable: (_peer, url) => this.unreachable.add(url),
       dial: (url) => ports.dial(url),
       flushSoon: () => {
         this.#flushWanted = true;

@@ -1,0 +1,171 @@
+/** Tells the operator why this node is not in one cluster with the nodes that it has met or was told to meet. */
+import type { NodeCore } from '../../core/api.js';
+import { type DialFailure, isLive } from '../../core/membership/types.js';
+import { isOtherRelease } from '../../wire/handshake.js';
+import type { NodeId } from '../../wire/ids.js';
+import { escapeControls } from '../log.js';
+import type { LinkPeer, LocalNode } from './handshake.js';
+import type { LinkEnd, PeerLink } from './link.js';
+
+/** An unknown node at a member's address has this long to join through its seeds, as a member does that has lost its key. */
+const STRANGER_GRACE_MS = 5_000;
+/** After a seed has refused this node, others have this long to accept it. They may still be starting. */
+const ACCEPTANCE_WAIT_MS = 10_000;
+/** The same if no other seed is left to wait for, or if the node would soon start a cluster alone. */
+const SHORT_ACCEPTANCE_WAIT_MS = 1_500;
+/** A warning names at most this many nodes. */
+const URLS_SHOWN_MAX = 5;
+
+/** A seed has refused this node for a reason that retrying would not change, and no node has accepted it. */
+export interface SeedRefusal {
+  readonly seed: string;
+  readonly code: 'secret' | 'differs';
+  readonly text: string;
+}
+
+export interface LinkWarningsPorts {
+  core(): Pick<NodeCore, 'state' | 'membership'>;
+  /** `key` identifies repetitions; by default the text does. */
+  warn(text: string, key?: string): void;
+  onRefused(refusal: SeedRefusal): void;
+}
+
+export class LinkWarnings {
+  readonly #self: LocalNode;
+  readonly #bootstrap: boolean;
+  readonly #isWorker: boolean;
+  readonly #ports: LinkWarningsPorts;
+  /** Why the last dial of each seed failed. */
+  readonly #failures = new Map<string, DialFailure>();
+  /** Seeds at which a server answers, whether or not it is a node. */
+  readonly #answering = new Set<string>();
+  readonly #strangers = new Set<NodeId>();
+  readonly #timers = new Set<NodeJS.Timeout>();
+  #hasHadLink = false;
+
+  /** `isWorker`: the node shares its URL on purpose, with the other workers of `node:cluster`. */
+  constructor(self: LocalNode, bootstrap: boolean, isWorker: boolean, ports: LinkWarningsPorts) {
+    this.#self = self;
+    this.#bootstrap = bootstrap;
+    this.#isWorker = isWorker;
+    this.#ports = ports;
+  }
+
+  stop(): void {
+    for (const timer of this.#timers) clearTimeout(timer);
+  }
+
+  onUp(peer: LinkPeer, seed: string | undefined): void {
+    this.#hasHadLink = true;
+    if (seed !== undefined) this.#failures.delete(seed);
+    const { url, settings } = this.#self;
+    if (peer.url === url && !this.#isWorker)
+      this.#warn(`another node has the URL ${url} too; set --advertise to an address that leads to this node alone`);
+    if (peer.retention === settings.retention) return;
+    const options = '--history, --history-bytes, --history-age and --channels';
+    this.#warn(
+      `${peer.url} has other history limits than this node: use the same ${options} on both; until then the shorter history applies`,
+    );
+  }
+
+  onUnreachable(peer: NodeId, url: string): void {
+    this.#warn(
+      `node ${peer} is alive, but this node cannot reach it at ${url}, nor does it connect to this node at ${this.#self.url}; readers here get no messages of its channels. Check the network, and --advertise on both nodes`,
+    );
+  }
+
+  onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void {
+    const isRepeated = this.#failures.get(seed) === why;
+    this.#failures.set(seed, why);
+    if (why === 'rejected' || why === 'incompatible') return this.#awaitAcceptance(seed, end, isRepeated);
+    if (why === 'self' || (why === 'refused' && seed === this.#self.url)) return;
+    const { state, membership } = this.#ports.core();
+    // A seed that has stopped is no news unless it has crashed. One that stays silent may run a cluster of its own.
+    const isNews = why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
+    if (state === 'joining' || !this.#hasHadLink || isNews) this.#warn(`${seed}: ${describe(end)}`);
+  }
+
+  /** Reports refusals here, because they also matter if other addresses of the same seed accept this node. */
+  onHandshakeFailed(
+    { role, remote, peer }: Pick<PeerLink, 'role' | 'remote' | 'peer'>,
+    end: LinkEnd,
+    seed?: string,
+  ): void {
+    if (seed !== undefined && (end.isForeign || end.kind === 'rejected')) this.#answering.add(seed);
+    if (end.code === 'stranger' && peer !== null) return this.#onStranger(peer, role === 'dialer' ? remote : null);
+    if (role === 'listener') {
+      // anyone can cause this, so all addresses count as one repetition
+      if (isOtherRelease(end) && end.endedByUs) this.#warn(`a node at ${remote} connects, but ${end.text}`, 'release');
+      return;
+    }
+    // the address of a failed member may have gone to another cluster, which only matters to a node that looks for its own
+    const matters = seed !== undefined || isOtherRelease(end) || this.#ports.core().state === 'joining';
+    if (matters && end.kind === 'rejected' && ['secret', 'differs', 'quarantined'].includes(end.code))
+      this.#warn(`${seed ?? remote}: ${describe(end)}`);
+  }
+
+  /** Called if the node does not serve yet after some seconds. Warns if that is because it has found no running cluster. */
+  warnIfWaiting(formerUrls: readonly string[]): void {
+    const { state, membership } = this.#ports.core();
+    const members = membership.members().filter(isLive);
+    if (state !== 'joining' || members.some(({ record }) => record.state !== 'joining')) return;
+    const present = new Set(members.map(({ record }) => record.url));
+    const missing = [...new Set([...this.#failures.keys(), ...formerUrls])].filter(
+      (url) => !present.has(url) && this.#failures.get(url) !== 'self',
+    );
+    const where = missing.length === 0 ? '' : ` (${missing.slice(0, URLS_SHOWN_MAX).join(', ')})`;
+    // a cluster may run behind a seed that answers, and a second one beside it would lose messages
+    const answering = missing.find((url) => this.#answering.has(url));
+    const advice =
+      answering === undefined
+        ? 'if they are gone for good, the option bootstrap lets it serve without them'
+        : `${answering} answers, but does not let it join`;
+    this.#warn(`this node waits for the other nodes of its cluster${where}; ${advice}`);
+  }
+
+  #awaitAcceptance(seed: string, { code, text }: LinkEnd, isRepeated: boolean): void {
+    if (isRepeated || (code !== 'secret' && code !== 'differs')) return;
+    const check = (hasWaited: boolean): void => {
+      if (this.#hasHadLink || this.#ports.core().state !== 'joining') return;
+      const isAnotherAway = [...this.#failures.values()].some((why) => why === 'refused' || why === 'timeout');
+      if (hasWaited || this.#bootstrap || !isAnotherAway)
+        this.#ports.onRefused({ seed, code, text: escapeControls(text) });
+    };
+    this.#after(SHORT_ACCEPTANCE_WAIT_MS, () => check(false));
+    this.#after(ACCEPTANCE_WAIT_MS, () => check(true));
+  }
+
+  /** `dialledUrl`: where this node has found the stranger; null if the stranger has found this node. */
+  #onStranger({ id, url }: LinkPeer, dialledUrl: string | null): void {
+    if (this.#strangers.has(id)) return;
+    this.#strangers.add(id);
+    this.#after(STRANGER_GRACE_MS, () => {
+      this.#strangers.delete(id);
+      if (this.#ports.core().membership.get(id) !== undefined) return;
+      const what =
+        dialledUrl === null
+          ? `node ${id} at ${url} looks for a former member of its cluster at the address of this node`
+          : `the unknown node ${id} answers at ${dialledUrl}, the address of a former member`;
+      this.#warn(
+        `${what}, so the two stay apart. If they belong together, make one a --seed of the other; if not, give each cluster its own name with --cluster`,
+      );
+    });
+  }
+
+  #after(delayMs: number, act: () => void): void {
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer);
+      act();
+    }, delayMs).unref();
+    this.#timers.add(timer);
+  }
+
+  /** The texts contain what other sides have sent. */
+  #warn(text: string, key?: string): void {
+    this.#ports.warn(escapeControls(text), key);
+  }
+}
+
+function describe({ code, text }: LinkEnd): string {
+  return code ? `${code}: ${text}` : text;
+}
