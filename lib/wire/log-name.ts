@@ -1,6 +1,6 @@
 /**
  * Names of logs: eight characters. The first three say when the log was begun, in steps of ten minutes, so that every node and
- * client can tell which of two logs is newer. The others are random.
+ * client can tell which of two logs is newer. The others are random. In logs that 0.1.0 began, all eight are random.
  */
 import type { LogId } from './ids.js';
 
@@ -23,9 +23,14 @@ export function newLogName(time: number, random: string): LogId {
 }
 
 export function isNewerLog(log: LogId, than: LogId): boolean {
+  return daysNewer(log, than) > 0;
+}
+
+/** How much later the log was begun than the other one; 0 if it was not. */
+export function daysNewer(log: LogId, than: LogId): number {
   const steps = (stepOf(log) - stepOf(than) + STEPS) % STEPS;
   // the numbers begin again, so a log that seems newer by half of them or more is older
-  return steps > 0 && steps < STEPS / 2;
+  return steps < STEPS / 2 ? (steps * TIME_STEP_MS) / 86_400_000 : 0;
 }
 
 function stepOf(log: LogId): number {

@@ -7,7 +7,7 @@
  */
 import { HalodError } from './errors.js';
 import type { LogId } from './ids.js';
-import { isNewerLog } from './log-name.js';
+import { daysNewer } from './log-name.js';
 import { PUBLIC_LIMITS } from './public-limits.js';
 
 /** The last entry that the reader has of each log. Maps are shared, so change only a copy. */
@@ -17,6 +17,8 @@ export const EMPTY_POSITION: Position = new Map();
 
 /** A position that names this many logs need not name older ones: their entries count as read. */
 export const NEWEST_LOGS = 16;
+const HISTORY_DAYS_MAX = 365;
+const SEASON_DAYS = 90;
 
 const GRAMMAR = /^1[~!][A-Za-z0-9_.~!-]*$/;
 const ITEM = /^([A-Za-z0-9_-]{8}-?)\.([0-9a-z]{1,10})$/;
@@ -48,19 +50,25 @@ export function readUpTo(position: Position, log: LogId): number {
   return position.get(log) ?? (isImplied(position, log) ? Number.POSITIVE_INFINITY : 0);
 }
 
-/** Enough newer logs are named, so this one need not be. */
+/**
+ * Enough newer logs are named, so this one need not be. Half of the random names of 0.1.0 seem newer than any log, but they are
+ * spread over years. So the newer logs must lie close together: all within the longest time that history is kept, or, if such
+ * names are among them, enough of them within a season.
+ */
 function isImplied(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
-  let newer = 0;
-  for (const id of position.keys()) if (isNewerLog(id, log)) newer++;
-  return newer >= NEWEST_LOGS;
+  const newer = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
+  if (newer.length < NEWEST_LOGS) return false;
+  newer.sort((a, b) => a - b);
+  if (newer.at(-1)! - newer[0]! <= HISTORY_DAYS_MAX) return true;
+  return newer.slice(NEWEST_LOGS - 1).some((days, i) => days - newer[i]! <= SEASON_DAYS);
 }
 
 /** Leaves out logs that need not be named. The first one stays, because in a message's position it is the message's log. */
 export function shortened(position: Position): Position {
   if (position.size <= NEWEST_LOGS) return position;
   const named = [...position].filter(([log], i) => i === 0 || !isImplied(position, log));
-  // isNewerLog compares steps of ten minutes, so more may remain
+  // names of logs have steps of ten minutes, so more may remain
   return new Map(named.slice(0, PUBLIC_LIMITS.positionLogsMax));
 }
 

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import test from 'ava';
 import { HalodError } from '../../lib/wire/errors.js';
 import type { LogId } from '../../lib/wire/ids.js';
@@ -97,6 +98,17 @@ test('a shortened position names its first log and the newest ones, and logs in 
   for (const log of logs) t.true(readUpTo(short, log) >= 7);
   t.is(readUpTo(short, newLogName(2e12, 'newer')), 0);
   t.is(shortened(upTo(7, logs.slice(0, NEWEST_LOGS))).size, NEWEST_LOGS, 'few enough logs to name all');
+});
+
+test('the random names that 0.1.0 gave its logs never make a log count as read', (t) => {
+  for (let seed = 1; seed <= 50; seed++) {
+    const hashOf = (i: number): string => createHash('sha256').update(`${seed} ${i}`).digest('base64url');
+    // 0.1.0 kept up to 48 logs of a slot
+    const old = Array.from({ length: 48 }, (_, i) => hashOf(i).slice(0, 8) as LogId);
+    t.is(shortened(upTo(7, old)).size, old.length, `seed ${seed}`);
+    t.is(readUpTo(upTo(7, old), logs[0]!), 0, `seed ${seed}`);
+    t.is(readUpTo(upTo(7, [...old, ...logs.slice(-NEWEST_LOGS)]), logs[0]!), Number.POSITIVE_INFINITY, `seed ${seed}`);
+  }
 });
 
 test('positions that name different logs can be compared, intersected and merged', (t) => {
