@@ -168,8 +168,9 @@ export class Node extends AppCalls {
   /** @throws Error, for example if the port is taken or a file cannot be read */
   async start(): Promise<void> {
     const { options } = this;
+    const listening = this.#listeners.listen();
     try {
-      const [identity, url] = await Promise.all([loadIdentity(options), this.#listeners.listen()]);
+      const [identity, url] = await Promise.all([loadIdentity(options), listening]);
       this.#identity = identity;
       this.#url = url;
       this.#secrets = linkSecrets(options);
@@ -185,6 +186,8 @@ export class Node extends AppCalls {
     } catch (error) {
       await this.#disk?.close();
       await this.#listeners.close();
+      // if the identity was refused quickly, the port is opened only now
+      listening.then(() => this.#listeners.close()).catch(() => undefined);
       this.#pinger.stop();
       this.#accessControl.stop();
       throw error;
