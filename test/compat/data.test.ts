@@ -1,0 +1,50 @@
+/** What releases have stored opens, whole. data.long.test.ts has their clusters and backups. */
+import { cp, readdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import test from 'ava';
+import { FORMAT } from '../../lib/node/store/header.js';
+import { VERSION } from '../../lib/node/version.js';
+import { ROOT } from '../architecture/sources.js';
+import { testSingleNodes, testWithTar, untilRewritten } from './opening.js';
+import { RELEASES } from './releases.js';
+import { ARCHIVES, assertHolds, historyFilesOf, openStored, unpack } from './stored.js';
+
+const archives = await readdir(ARCHIVES);
+
+test('this release has a version number of its own', (t) => {
+  t.false(RELEASES.some(({ version }) => version === VERSION));
+});
+
+test('every release has left data to test with, and CONTRIBUTING.md lists every format with its releases', async (t) => {
+  const rows = (await readFile(join(ROOT, 'CONTRIBUTING.md'), 'utf8')).split('\n');
+  const rowOf = (format: number): string => rows.find((row) => row.startsWith(`| ${format} |`)) ?? '';
+  for (const { commit, version, format } of RELEASES) {
+    t.true(archives.includes(`${commit}.tgz`), commit);
+    t.true(rowOf(format).includes(commit) && rowOf(format).includes(version), commit);
+  }
+  t.not(rowOf(FORMAT), '');
+});
+
+for (const archive of archives) testSingleNodes(join(ARCHIVES, archive));
+
+testWithTar('a node that is killed while it converts format 1 has everything at its next start', async (t) => {
+  const stored = await unpack(t, join(ARCHIVES, 'a4e7996.tgz'));
+  const [old, done] = [join(stored.folder, 'killed'), join(stored.folder, 'done')];
+  await cp(old, done, { recursive: true });
+  const first = await openStored(t, stored, { data: done });
+  await untilRewritten(done);
+  await first.close();
+  const converted = await readFile(join(done, 'history-000002.log'));
+  // what a kill leaves: the old file, and the new one empty, with part of its header, half written, or complete
+  for (const length of [0, 20, converted.length >> 1, converted.length]) {
+    const data = join(stored.folder, `cut-${length}`);
+    await cp(old, data, { recursive: true });
+    await writeFile(join(data, 'history-000002.log'), converted.subarray(0, length));
+    const node = await openStored(t, stored, { data });
+    await assertHolds(t, node, stored.sets['killed']!);
+    await untilRewritten(data);
+    await node.close();
+    const isTorn = length > 0 && length < converted.length;
+    t.deepEqual(await historyFilesOf(data), [...(isTorn ? ['history-000002.log.damaged'] : []), 'history-000003.log']);
+  }
+});

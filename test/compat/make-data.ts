@@ -1,0 +1,119 @@
+/**
+ * `npm run compat:data [FILE]`: stores data with this release, for later ones to open (stored.ts). By default the archive is
+ * named after the commit that is checked out.
+ */
+import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { publisher } from '../../lib/client/index.js';
+import { VERSION } from '../../lib/node/version.js';
+import { ROOT } from '../architecture/sources.js';
+import { type Running, run, start } from '../cli/running.js';
+import { call, post } from '../node/running.js';
+import { ARCHIVES, readChannel, type StoredData, type StoredSet } from './stored.js';
+
+interface StoringNode extends Running {
+  readonly id: string;
+  readonly url: string;
+}
+
+const CONFIG = { cluster: 'fixture', preset: 'local', history: 1000, 'history-bytes': '2MiB', 'history-age': '2d' };
+const NAMES = ['room:1', '@alice', '@José/ünï', 'emoji 🎉 with spaces', 'a/b?c=d&e#f%2F', '__proto__', 'x'.repeat(255)];
+const VALUES = [null, false, -1.5, '', 'ünï 🎉 "quoted"\n', [1, [2]], { a: { b: null } }, 'long '.repeat(10_000)];
+const CHANNELS = [...NAMES, 'trimmed', 'numbered', 'named', 'deleted', 'cleared', 'ended'];
+
+const commit = (): string => execFileSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: ROOT }).toString().trim();
+const archive = resolve(process.argv[2] ?? join(ARCHIVES, `${commit()}.tgz`));
+if (existsSync(archive)) throw new Error(`${archive} exists, and the data of a release is never replaced`);
+const folder = await mkdtemp(join(tmpdir(), 'halod-compat-'));
+const config = join(folder, 'config.json');
+const started: Running[] = [];
+
+async function startNode(name: string, seed?: StoringNode): Promise<StoringNode> {
+  const seeds = seed === undefined ? [] : ['--seed', seed.url];
+  const node = start(['start', '--config', config, '--port', '0', '--data', join(folder, name), '--json', ...seeds]);
+  started.push(node);
+  const { id, url } = JSON.parse(await node.line((line) => line.includes('"ready"')));
+  return { ...node, id, url };
+}
+
+async function stop(nodes: readonly Running[], signal: NodeJS.Signals): Promise<void> {
+  for (const node of nodes) node.kill(signal);
+  await Promise.all(nodes.map(({ ended }) => ended));
+}
+
+async function succeed(request: ReturnType<typeof call>): Promise<void> {
+  const { status, body } = await request;
+  if (status !== 200) throw new Error(`the node answered ${status}: ${JSON.stringify(body)}`);
+}
+
+/** Publishes something of every kind that a node stores. */
+async function fill(node: StoringNode): Promise<void> {
+  const publish = (...messages: object[]) => succeed(post(node, '/v1/publish', { messages }));
+  for (const channel of NAMES) await publish(...VALUES.map((data, i) => ({ channel, data, id: `ï-${i}` })));
+  for (const from of [0, 650])
+    await publish(...Array.from({ length: 650 }, (_, i) => ({ channel: 'trimmed', data: from + i })));
+  for (const channel of ['deleted', 'cleared']) await publish(...['a', 'b'].map((id) => ({ channel, id, data: id })));
+  await succeed(call(node, '/v1/history/deleted/a', { method: 'DELETE' }));
+  await succeed(call(node, '/v1/history/cleared', { method: 'DELETE' }));
+  await publish({ channel: 'cleared', data: 'after' }, { channel: 'named', data: 1, as: 'alice' });
+  await publish({ channel: 'ended', data: 1 }, { channel: 'ended', data: 2, end: true });
+  await succeed(post(node, '/v1/revoke', { user: 'mallory' }));
+  const numbering = publisher([node.url]);
+  for (const data of ['text', new Uint8Array([0, 1, 255]), 3]) await numbering.publish('numbered', data);
+  await numbering.close();
+}
+
+async function describe(nodes: readonly StoringNode[]): Promise<StoredSet> {
+  const read = await Promise.all(CHANNELS.map(async (name) => ({ name, ...(await readChannel(nodes[0]!, name)) })));
+  return {
+    ids: nodes.map(({ id }) => id),
+    channels: read.map(({ name, messages }) => ({ name, messages })),
+    resume: read
+      .filter(({ positions }) => positions.length > 1)
+      .map(({ name, positions }) => ({ channel: name, position: positions[0]!, rest: positions.length - 1 })),
+    refuses: ['ended'],
+  };
+}
+
+/** A node that was stopped, and whose file was rewritten at a restart, with a backup of it. */
+async function makeSingle(backup: string): Promise<StoredSet> {
+  const first = await startNode('single');
+  await fill(first);
+  await stop([first], 'SIGTERM');
+  const node = await startNode('single');
+  await succeed(post(node, '/v1/publish', { channel: NAMES[0], data: 'in a second log' }));
+  const set = await describe([node]);
+  const { code, stderr } = await run(['backup', join(folder, backup), '--node', node.url]);
+  if (code !== 0) throw new Error(stderr);
+  await stop([node], 'SIGTERM');
+  return set;
+}
+
+async function makeKilled(names: readonly string[]): Promise<StoredSet> {
+  const nodes: StoringNode[] = [];
+  for (const name of names) nodes.push(await startNode(name, nodes[0]));
+  await fill(nodes[0]!);
+  const set = await describe(nodes);
+  await stop(nodes, 'SIGKILL');
+  return set;
+}
+
+try {
+  await writeFile(config, JSON.stringify(CONFIG));
+  const [createdAt, backup] = [Date.now(), 'single.backup'];
+  const sets = {
+    single: await makeSingle(backup),
+    killed: await makeKilled(['killed']),
+    cluster: await makeKilled(['cluster-0', 'cluster-1', 'cluster-2']),
+  };
+  const expected: StoredData = { madeBy: VERSION, createdAt, sets, backup };
+  await writeFile(join(folder, 'expected.json'), JSON.stringify(expected));
+  execFileSync('tar', ['-czf', archive, '--exclude', 'lock-*', '-C', folder, '.']);
+  console.log(`wrote ${archive}`);
+} finally {
+  await stop(started, 'SIGKILL');
+  await rm(folder, { recursive: true });
+}

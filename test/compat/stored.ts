@@ -1,0 +1,124 @@
+/**
+ * The archives in data/: what releases have stored. Each has `config.json` with the options of its nodes, `expected.json`,
+ * perhaps a backup of the set `single`, and for each set a `--data` directory, or `NAME-0`, `NAME-1` … for a cluster.
+ */
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import type { ExecutionContext } from 'ava';
+import { completeOptions } from '../../lib/config/complete.js';
+import type { GivenOptions } from '../../lib/config/options.js';
+import { readEnvironment } from '../../lib/config/resolve.js';
+import { Core } from '../../lib/core/node.js';
+import { coreOptions } from '../../lib/node/core-options.js';
+import { Node } from '../../lib/node/node.js';
+import { ROOT } from '../architecture/sources.js';
+import { call, post } from '../node/running.js';
+
+export const ARCHIVES = join(ROOT, 'test/compat/data');
+
+/** A message of `GET /v1/history`, without the fields that depend on the reader or repeat others. */
+export type ExpectedMessage = Readonly<Record<string, unknown>>;
+const STORED_FIELDS = ['id', 'data', 'time', 'encoding', 'end', 'user'];
+
+/** What the nodes of one set said before they stopped. */
+export interface StoredSet {
+  readonly ids: readonly string[];
+  readonly channels: readonly { readonly name: string; readonly messages: readonly ExpectedMessage[] }[];
+  /** Positions that readers may have kept, and how many messages follow each. */
+  readonly resume: readonly { readonly channel: string; readonly position: string; readonly rest: number }[];
+  /** Channels that have ended. */
+  readonly refuses: readonly string[];
+}
+
+export interface StoredData {
+  readonly madeBy: string;
+  readonly createdAt: number;
+  readonly sets: Readonly<Record<string, StoredSet>>;
+  readonly backup?: string;
+}
+
+export interface Unpacked extends StoredData {
+  readonly folder: string;
+}
+
+export async function emptyFolder(t: ExecutionContext): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'halod-compat-'));
+  t.teardown(() => rm(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+export async function unpack(t: ExecutionContext, archive: string): Promise<Unpacked> {
+  const folder = await emptyFolder(t);
+  await promisify(execFile)('tar', ['-xzf', archive, '-C', folder]);
+  return { folder, ...(JSON.parse(await readFile(join(folder, 'expected.json'), 'utf8')) as StoredData) };
+}
+
+/** Starts a node without secrets. By its clock the data is an hour old, so nothing has expired, whenever the test runs. */
+export async function openStored(
+  t: ExecutionContext,
+  { createdAt, folder }: Unpacked,
+  options: GivenOptions,
+): Promise<Node> {
+  const wallNow = (): number => Math.floor(createdAt + 3_600_000 + performance.now());
+  const { apiKey, tokenSecret, ...config } = await readEnvironment({ HALOD_CONFIG: join(folder, 'config.json') });
+  const node = new Node(
+    completeOptions({ ...config, port: 0, ...options }),
+    (complete, identity, url, ports) => new Core(coreOptions(complete, identity, url), { ...ports, wallNow }),
+  );
+  t.teardown(() => node.close({ drain: false }));
+  await node.start();
+  return node;
+}
+
+/** Reads page by page. `positions` are those of the messages. */
+export async function readChannel(node: { readonly url: string }, channel: string, after = 'start') {
+  const all: ExpectedMessage[] = [];
+  let gap = false;
+  for (let position = after, pages = 0; pages < 20; pages++) {
+    const { body } = await call(node, `/v1/history/${encodeURIComponent(channel)}?limit=700&after=${position}`);
+    gap ||= body.gap;
+    all.push(...body.messages);
+    if (body.messages.length === 0) break;
+    position = body.position;
+  }
+  const messages = all.map((m) =>
+    Object.fromEntries(STORED_FIELDS.flatMap((key) => (key in m ? [[key, m[key]]] : []))),
+  );
+  return { messages, positions: all.map((message) => message['position'] as string), gap };
+}
+
+export async function assertHolds(t: ExecutionContext, node: { readonly url: string }, set: StoredSet): Promise<void> {
+  t.true(set.channels.length > 0 && set.resume.length > 0);
+  await Promise.all(
+    set.channels.map(async ({ name, messages }) => {
+      // as text, because `deepEqual` needs seconds for thousands of objects
+      t.is(JSON.stringify((await readChannel(node, name)).messages), JSON.stringify(messages), name);
+    }),
+  );
+  for (const { channel, position, rest } of set.resume) {
+    const { messages, gap } = await readChannel(node, channel, position);
+    const wanted = set.channels.find(({ name }) => name === channel)!.messages.slice(-rest);
+    t.false(gap, channel);
+    t.is(JSON.stringify(messages), JSON.stringify(wanted), `${channel} after ${position}`);
+  }
+  for (const channel of set.refuses)
+    t.like(await post(node, '/v1/publish', { channel, data: 'too late' }), { body: { error: { code: 'ended' } } });
+}
+
+/** A checksum for each file of a directory, by name. */
+export async function checksumsOf(directory: string): Promise<Record<string, string>> {
+  const sums: Record<string, string> = {};
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    const bytes = entry.isFile() ? await readFile(join(directory, entry.name)) : '';
+    sums[entry.name] = createHash('sha256').update(bytes).digest('hex');
+  }
+  return sums;
+}
+
+export async function historyFilesOf(directory: string): Promise<string[]> {
+  return (await readdir(directory)).filter((name) => name.startsWith('history-')).sort();
+}
