@@ -154,6 +154,11 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     return super.serverCount();
   }
 
+  /** Early versions of Socket.IO 4 pass no flags, but `socket.io-adapter` reads them. */
+  override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
+    return super.fetchSockets({ flags: {}, ...options });
+  }
+
   /** Uses the same error message as other adapters if some servers do not answer. */
   override async serverSideEmit(packet: unknown[]): Promise<void> {
     const callback = packet.at(-1);

@@ -16,6 +16,7 @@ interface Adapter {
 interface PacketOptions {
   readonly preEncoded: true;
   readonly compress: boolean | undefined;
+  readonly volatile: boolean | undefined;
   /** Set by `_encode`, except for an event that contains binary data. */
   wsPreEncodedFrame?: readonly Uint8Array[];
 }
@@ -23,7 +24,9 @@ interface PacketOptions {
 interface ServerSocket {
   readonly conn: Connection;
   readonly client: { writeToEngine(encoded: unknown, options: PacketOptions): void };
+  /** Since Socket.IO 4.5. */
   notifyOutgoingListeners?(packet: object): void;
+  packet(encoded: unknown, options: PacketOptions): void;
 }
 
 interface Connection extends Emitter {
@@ -45,18 +48,19 @@ interface Emitter {
 /** Connections that write at the end of this turn. */
 const corked: TcpSocket[] = [];
 
-/**
- * Returns false if Socket.IO must send the event itself: if the event is volatile, because Socket.IO drops it for slow clients,
- * or if a private method is missing.
- */
+/** Returns false if Socket.IO must send the event itself, because a private method is missing. */
 export function broadcastLocally(adapter: object, packet: object, opts: BroadcastOptions): boolean {
   const { nsp, _encode, apply } = adapter as Adapter;
-  if (opts.flags?.volatile || !_encode || !apply) return false;
-  const packetOptions: PacketOptions = { preEncoded: true, compress: opts.flags?.compress };
+  if (!_encode || !apply) return false;
+  const { compress, volatile } = opts.flags ?? {};
+  const packetOptions: PacketOptions = { preEncoded: true, compress, volatile };
   const encoded = _encode.call(adapter, Object.assign(packet, { nsp: nsp.name }), packetOptions);
-  const frame = packetOptions.wsPreEncodedFrame && Buffer.concat(packetOptions.wsPreEncodedFrame);
+  // Socket.IO drops volatile events for slow clients
+  const frame = !volatile && packetOptions.wsPreEncodedFrame && Buffer.concat(packetOptions.wsPreEncodedFrame);
   apply.call(adapter, opts, (socket) => {
-    socket.notifyOutgoingListeners?.(packet);
+    // early versions have no `writeToEngine`, or one with other arguments
+    if (!socket.notifyOutgoingListeners) return socket.packet(encoded, { ...packetOptions });
+    socket.notifyOutgoingListeners(packet);
     if (!frame || !write(socket.conn, frame, packetOptions)) socket.client.writeToEngine(encoded, packetOptions);
   });
   return true;
