@@ -1,4 +1,4 @@
-# Number of nodes. With autoscaling, this is only the number at the first installation.
+# Number of nodes. With autoscaling, this is only the number at the first `helm install`.
 replicas: 3
 
 image:
@@ -8,7 +8,7 @@ image:
 imagePullSecrets: []
 
 # Name of a Secret with HALOD_CLUSTER_SECRET, HALOD_API_KEY and HALOD_TOKEN_SECRET. If it is empty, the chart creates one with random
-# values and keeps them through upgrades.
+# values and keeps them through upgrades. `helm template` and Argo CD cannot do that, so with them it is required.
 existingSecret: ''
 
 # Options of `halod start`, by name, such as {history: 5000, origin: 'https://chat.example.com'}.

@@ -17,3 +17,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "halod.secret" -}}
 {{ .Values.existingSecret | default .Release.Name }}
 {{- end }}
+
+{{- /*
+Empty under `helm template`, where `lookup` finds nothing. The ConfigMap is missing only if the namespace is still to be created,
+and a user who may create a namespace may also read one.
+*/}}
+{{- define "halod.seesCluster" -}}
+{{ if or (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") (lookup "v1" "Namespace" "" "default") }}yes{{ end }}
+{{- end }}

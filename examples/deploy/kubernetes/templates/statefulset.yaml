@@ -5,12 +5,12 @@ metadata:
   labels: {{- include "halod.labels" . | nindent 4 }}
 spec:
   serviceName: {{ .Release.Name }}-nodes
-  {{- if .Values.autoscaling.enabled }}
-  {{- /* an upgrade must keep the number that the autoscaler has chosen */}}
+  {{- if not .Values.autoscaling.enabled }}
+  replicas: {{ .Values.replicas }}
+  {{- else if include "halod.seesCluster" . }}
+  {{- /* An upgrade must keep the number that the autoscaler has chosen. Where it cannot be read, the field is left out. */}}
   {{- $now := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
   replicas: {{ if $now }}{{ $now.spec.replicas }}{{ else }}{{ max .Values.replicas .Values.autoscaling.min }}{{ end }}
-  {{- else }}
-  replicas: {{ .Values.replicas }}
   {{- end }}
   # All pods start together, because after an outage they wait for each other.
   podManagementPolicy: Parallel
