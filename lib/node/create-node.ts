@@ -1,12 +1,14 @@
 /** Starts a node inside your own process, on its own port or below a path of your server. */
+import { setImmediate } from 'node:timers/promises';
 import { completeOptions, usesTokens } from '../config/complete.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { readEnvironment } from '../config/resolve.js';
 import { Core } from '../core/node.js';
 import { coreOptions } from './core-options.js';
 import { checkPath, checkSeeds, DEFAULT_PATH, type Embedding, seedUrl, sharesPort } from './embedding.js';
-import { type AppServer, hasTls } from './http/server-mount.js';
+import { type AppServer, hasTls, listensSoon } from './http/server-mount.js';
 import { Node } from './node.js';
+import { withOptionNames } from './warnings.js';
 
 export interface CreateNodeOptions extends GivenOptions, Embedding {
   /** Takes missing options from `HALOD_…` environment variables and the files that they name, as the `halod` command does. */
@@ -16,8 +18,20 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
 /** Options that cannot be combined with `server`. */
 const DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
 
-/** Resolves once the node serves. If `server` does not listen yet, resolves at once; the node starts when `server` listens. */
+/**
+ * Resolves once the node serves. If `listen` has not been called on `server` yet, resolves at once; the node then starts when
+ * `server` listens.
+ */
 export async function createNode(options: CreateNodeOptions = {}): Promise<Node> {
+  try {
+    return await startNode(options);
+  } catch (error) {
+    if (error instanceof OptionError) error.message = withOptionNames(error.message);
+    throw error;
+  }
+}
+
+async function startNode(options: CreateNodeOptions): Promise<Node> {
   const { env = false, server, path = DEFAULT_PATH, use, authenticate, authorize, ...explicit } = options;
   const given = { ...(env ? await readEnvironment(process.env) : {}), ...explicit };
   const isMounted = server !== undefined;
@@ -34,18 +48,24 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
     ...(identify && { authenticate: identify }),
     ...(authorize && { authorize }),
   };
+  const mayFailOver = isMounted && complete.relay && given.relay === undefined;
+  const usesCookies = authenticate !== undefined || complete.authUrl !== '';
   const node = new Node(
     complete,
     (nodeOptions, identity, url, ports) =>
       new Core(coreOptions(nodeOptions, identity, url, sharesPort(embedding)), ports),
     embedding,
-    { isApp: true },
+    { isApp: true, failover: mayFailOver ? { usesCookies } : undefined },
   );
   const started = node.start();
-  if (server === undefined || server.listening) {
+  // the start may fail while the server is being waited for
+  started.catch(() => undefined);
+  if (server === undefined || (await listensSoon(server))) {
     await started;
   } else {
-    started.catch((error: Error) => {
+    started.catch(async (error: Error) => {
+      // the app needs a moment to add its listener
+      await setImmediate();
       // without a listener the error becomes an unhandled rejection, which by default ends the process
       if (!node.emit('failed', error)) throw error;
     });

@@ -7,6 +7,7 @@ import type { Authenticator } from './auth/authenticator.js';
 import type { Origins } from './auth/origin.js';
 import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
+import type { DirectUrls } from './direct-urls.js';
 import type { Quotas } from './limits/quotas.js';
 import type { Stats } from './stats.js';
 import type { ClientBacklogs } from './transports/backlog.js';
@@ -23,6 +24,8 @@ export interface NodeContext {
   readonly gate: AppGate;
   readonly revoker: Revoker;
   readonly origins: Origins;
+  /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
+  readonly directUrls: DirectUrls | null;
   readonly random: Random;
   readonly writes: WriteQueue;
   readonly quotas: Quotas;

@@ -15,6 +15,7 @@ import { Webhooks } from './app/webhooks.js';
 import { AccessControl } from './auth/access-control.js';
 import { Boundary, describeError } from './boundary.js';
 import { linkSecrets, localNode } from './core-options.js';
+import { DirectUrls } from './direct-urls.js';
 import { type Embedding, sharesPort } from './embedding.js';
 import { type CloseOptions, whenLeft, whenServing } from './events.js';
 import { Listeners } from './http/listeners.js';
@@ -40,6 +41,8 @@ export type CreateCore = (options: NodeOptions, identity: Identity, url: string,
 export interface Starter {
   /** Messages then name options as an app writes them, instead of flags. */
   readonly isApp?: boolean;
+  /** Present if clients that reach the node without a proxy may fail over to other nodes although it relays. */
+  readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** Without it, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
 }
@@ -190,9 +193,13 @@ export class Node extends AppCalls {
       listening.then(() => this.#listeners.close()).catch(() => undefined);
       this.#pinger.stop();
       this.#accessControl.stop();
+      if (this.#stopping !== null) return;
       throw error;
     }
-    await this.#startCore();
+    if (this.#stopping === null) return this.#startCore();
+    // the node was closed meanwhile, before it had these
+    this.#accessControl.stop();
+    await this.#disk.close();
   }
 
   /** Hands over slots and clients, leaves the cluster, and stops. */
@@ -319,6 +326,7 @@ export class Node extends AppCalls {
 
   #createContext(): NodeContext {
     const node = this;
+    const { failover } = this.#starter;
     return {
       get core() {
         return node.#core;
@@ -326,6 +334,7 @@ export class Node extends AppCalls {
       ...this.#accessControl.contextParts(this.#identity),
       options: this.options,
       url: this.#url,
+      directUrls: failover ? new DirectUrls(this.#url, this.options.seeds, failover.usesCookies) : null,
       stats: this.stats,
       random: this.#random,
       writes: this.#writes,
@@ -371,6 +380,7 @@ export class Node extends AppCalls {
   // stopping
 
   async #drainNow(): Promise<void> {
+    if (this.state === 'starting') return this.#stop();
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();
     this.#core.drain(this.#scheduler.now());

@@ -11,7 +11,7 @@ import { withOptionNames } from '../../lib/node/warnings.js';
 import { compareSettings, isOtherRelease, refusalReason } from '../../lib/wire/handshake.js';
 import { balance } from './balancer.js';
 import { startNode, until } from './running.js';
-import { startWithoutWaiting } from './starting.js';
+import { startWithoutWaiting, unusedPort } from './starting.js';
 
 async function listen(t: ExecutionContext, server: Server): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -95,9 +95,7 @@ test('releases without a common protocol are both named, within the length of a 
 test('nodes that advertise one load balancer and have it as their seed form a cluster, and warn', async (t) => {
   const ports: number[] = [];
   const { url } = await balance(t, ports);
-  const reserved = await Promise.all([1, 2, 3].map(() => startNode(t)));
-  ports.push(...reserved.map(portOf));
-  await Promise.all(reserved.map((node) => node.close()));
+  for (let i = 0; i < 3; i++) ports.push(await unusedPort());
   const started = ports.map((port) => startWithoutWaiting(t, { port, advertise: url, seeds: [url], relay: true }));
   for (const { warnings } of started) t.regex(await warned(warnings, /another node has the URL/), /--advertise/);
   await until(() => started.every(({ node }) => node.state === 'serving' && aliveAt(node) === 3));

@@ -1,10 +1,21 @@
 /** Starts a node without waiting until it serves, for tests in which no seed accepts it, or that need its first warnings. */
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import type { ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { Core } from '../../lib/core/node.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
+
+/** A port for a node whose address must be known before it starts. */
+export async function unusedPort(): Promise<number> {
+  const server = createServer();
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as { port: number };
+  await once(server.close(), 'close');
+  return port;
+}
 
 export function startWithoutWaiting(t: ExecutionContext, options: GivenOptions): { node: Node; warnings: string[] } {
   const node = new Node(completeOptions({ port: 0, ...options }), (complete, identity, url, ports) => {

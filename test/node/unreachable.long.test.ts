@@ -1,19 +1,9 @@
 /** Two members that reach their seed, but not each other. */
-import { once } from 'node:events';
-import { createServer } from 'node:net';
 import test from 'ava';
 import { connect } from '../../lib/client/index.js';
 import { whenServing } from '../../lib/node/events.js';
 import { startNode, until } from './running.js';
-import { startWithoutWaiting } from './starting.js';
-
-async function unusedPort(): Promise<number> {
-  const server = createServer();
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const { port } = server.address() as { port: number };
-  await once(server.close(), 'close');
-  return port;
-}
+import { startWithoutWaiting, unusedPort } from './starting.js';
 
 test('both warn with the URLs, and a reader that gets nothing is told and then disconnected', async (t) => {
   const seed = await startNode(t);

@@ -84,7 +84,7 @@ export class SessionMoves {
       session.state = 'moving';
       session.send({
         type: 'move',
-        url: this.#ports.sharesAddress ? '' : home.url,
+        url: this.#ports.sharesAddress ? (session.directUrlOf?.(home.url) ?? '') : home.url,
         afterMs,
         // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
         deadlineMs: MOVE_TIMES.deadlineMs,

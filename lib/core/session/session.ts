@@ -54,6 +54,7 @@ export class Session implements SessionHandle {
   /** This node must serve the client, whatever the table says. */
   readonly mustRelay: boolean;
   readonly movable: boolean;
+  readonly directUrlOf: SessionRequest['directUrlOf'];
   /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
   readonly firstConnectedAt: number;
   /** The application's `info` about the user, as JSON, or ''. */
@@ -84,6 +85,7 @@ export class Session implements SessionHandle {
     this.grants = request.grants;
     this.mustRelay = request.relay;
     this.movable = request.movable;
+    this.directUrlOf = request.directUrlOf;
     this.firstConnectedAt = request.firstConnectedAt;
     this.info = request.info ?? '';
     this.isHidden = request.hidden ?? false;

@@ -296,8 +296,9 @@ export class Sessions {
     return true;
   }
 
-  #fallbacksOf(session: Session): readonly string[] {
-    return this.#ports.sharesAddress ? [] : this.#ports.fallbackUrls(session.homeChannel);
+  #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {
+    if (!this.#ports.sharesAddress) return this.#ports.fallbackUrls(homeChannel);
+    return directUrlOf === undefined ? [] : this.#ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
   }
 }
 

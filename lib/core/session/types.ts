@@ -48,6 +48,9 @@ export interface SessionSink {
   close(code: number, reason: string): void;
 }
 
+/** Translates the URL of another node into one that a certain client can use; '' if there is none. */
+export type DirectUrlOf = (nodeUrl: string) => string;
+
 export interface SessionRequest {
   /** '' for anonymous readers. */
   readonly user: string;
@@ -62,6 +65,8 @@ export interface SessionRequest {
   readonly relay: boolean;
   /** False if the client cannot follow a `move` (a plain EventSource, a long-poll). Then it stays at this node. */
   readonly movable: boolean;
+  /** Present if the nodes relay, but this client can reach other nodes than this one. */
+  readonly directUrlOf?: DirectUrlOf | undefined;
   /** When the client first connected, in milliseconds since 1970. */
   readonly firstConnectedAt: number;
   /** Where to start reading the user's own channel `@user`, to which every session subscribes. The default is `now`. */

@@ -20,10 +20,13 @@ import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publ
 import { AppSubscription } from './subscription.js';
 import { createWritable, type WritableOptions } from './writable.js';
 
+/** How long a call waits for the node to serve. */
+const START_WAIT_MS = 10_000;
+
 export abstract class AppCalls extends EventEmitter<NodeEvents> {
   readonly #subscriptions = new Set<AppSubscription>();
-  /** Resolves once the node serves. Calls wait for it, because an app may call the node before its server listens. */
-  #ready: Promise<void>;
+  /** Resolves once the node serves. */
+  #served: Promise<void>;
   #hasServed = false;
   #wantsPresence = false;
   /** The core whose presence events are emitted. */
@@ -31,7 +34,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   constructor() {
     super();
-    this.#ready = new Promise((resolve, reject) => {
+    this.#served = new Promise((resolve, reject) => {
       this.on('state', (state) => {
         if (state !== 'serving') return;
         resolve();
@@ -42,12 +45,12 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
         const closed = new HalodError('draining', 'the node was closed');
         reject(closed);
         // if the node has served, the first promise was resolved, but later calls must fail
-        this.#ready = Promise.reject(closed);
-        this.#ready.catch(() => undefined);
+        this.#served = Promise.reject(closed);
+        this.#served.catch(() => undefined);
         for (const subscription of this.#subscriptions) subscription.close();
       });
     });
-    this.#ready.catch(() => undefined);
+    this.#served.catch(() => undefined);
     // presence costs memory, so it is only tracked if the app listens for its events
     (this as EventEmitter).on('newListener', (event) => {
       if (!PRESENCE_EVENTS.includes(event)) return;
@@ -55,6 +58,18 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
       if (this.#hasServed) this.#observePresence();
     });
     this.on('state', () => this.#observePresence());
+  }
+
+  /** Calls wait for this, because an app may call the node before its server listens. */
+  get #ready(): Promise<void> {
+    if (this.#hasServed) return this.#served;
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => {
+        const awaited = this.context === undefined ? 'its server to listen' : 'the other nodes of its cluster';
+        reject(new HalodError('starting', `this node waits for ${awaited}`));
+      }, START_WAIT_MS);
+      this.#served.then(resolve, reject).finally(() => clearTimeout(timer));
+    });
   }
 
   #observePresence(): void {

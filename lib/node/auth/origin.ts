@@ -8,6 +8,7 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { isLoopback, usesTokens } from '../../config/complete.js';
+import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { NodeCore } from '../../core/api.js';
 import { HalodError } from '../../wire/errors.js';
@@ -52,7 +53,8 @@ export class Origins {
     this.#usesTokens = usesTokens(options) && !usesCookies;
     this.#usesCookies = usesCookies;
     this.#patterns = options.origins.map(patternOf);
-    this.#ownHosts = new Set([options.host.toLowerCase(), ...(options.advertise ? [hostOf(options.advertise)] : [])]);
+    const nodeUrls = [options.advertise, ...options.seeds.map((seed) => nodeUrlOf(seed))].filter(Boolean);
+    this.#ownHosts = new Set([options.host.toLowerCase(), ...nodeUrls.map(hostOf)]);
   }
 
   /** @throws HalodError `forbidden` */

@@ -186,6 +186,7 @@ function readUpgradeRequest(request: IncomingMessage, { query }: Target, context
     token,
     clientAgeMs,
     relay: isSet(query, 'relay'),
+    directUrlOf: context.directUrls?.for(request),
     after,
     channels,
   };

@@ -3,7 +3,7 @@
  * operators are then only served there.
  */
 import type { Duplex } from 'node:stream';
-import type { NodeOptions } from '../../config/options.js';
+import { type NodeOptions, OptionError } from '../../config/options.js';
 import { checkSameMachine, DEFAULT_PATH, type Embedding } from '../embedding.js';
 import type { PeerLinks } from '../links/peer-links.js';
 import { isWildcard } from '../listen-url.js';
@@ -46,6 +46,8 @@ export class Listeners {
     const tls = tlsCert === '' ? null : this.certificate;
     const url = await this.#public.listen(host, port, tls);
     if (this.#admin !== null) this.#adminUrl = await this.#admin.listen(adminHost, adminPort!, tls);
+    if (url === '' && advertise === '')
+      throw new OptionError('advertise', 'advertise: the server has no port, so you must set the URL of the node');
     return advertise === '' ? url : advertise.replace(/\/+$/, '');
   }
 

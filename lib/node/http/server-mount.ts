@@ -3,6 +3,7 @@
  * not see requests for the node, because many refuse unknown paths. Some listeners are added after the node has started. So
  * the node intercepts the server's events before any listener gets them.
  */
+import { type EventEmitter, errorMonitor } from 'node:events';
 import { type Server as HttpServer, type IncomingMessage, ServerResponse } from 'node:http';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
@@ -19,6 +20,32 @@ export function hasTls(server: AppServer): boolean {
   return 'setSecureContext' in server;
 }
 
+/** How long `listen` may take to look up a host name, or to get its socket from the primary process of `node:cluster`. */
+const LISTEN_WAIT_MS = 10_000;
+/** The wait if the runtime does not show whether `listen` was called. */
+const LISTEN_GUESS_MS = 200;
+/** Where a server keeps the paths that have a node. The symbol is global, because hot reloading may load this module twice. */
+const PATHS = Symbol.for('halod.paths');
+
+/**
+ * Resolves with true once the server listens. Resolves with false if the app has not called `listen`, which it may only do after
+ * this, or if that call fails. Only Node's internal `_listeningId`, which begins at 1, shows a call that is still under way.
+ */
+export async function listensSoon(server: EventEmitter & Pick<AppServer, 'listening'>): Promise<boolean> {
+  const { _listeningId: id } = server as { _listeningId?: number };
+  if (server.listening || id === 1) return server.listening;
+  await new Promise<void>((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      server.off('listening', end).off(errorMonitor, end);
+      resolve();
+    };
+    const timer = setTimeout(end, id === undefined ? LISTEN_GUESS_MS : LISTEN_WAIT_MS);
+    server.on('listening', end).on(errorMonitor, end);
+  });
+  return server.listening;
+}
+
 /** Express stores the original URL in this property. */
 interface MountedRequest extends IncomingMessage {
   originalUrl?: string;
@@ -33,14 +60,28 @@ export class ServerMount {
   /** Connections with an open request or WebSocket for the node. Their earlier and later requests may be for the app. */
   readonly #busy = new Set<Socket>();
   readonly #stopIntercepting: () => void;
+  readonly #mounts: Map<string, ServerMount>;
+  /** Ends the wait for the server. */
+  #stopWaiting: (() => void) | undefined;
 
-  /** `path` begins with a slash and does not end with one. `checkNode` throws if the sender may not connect as a node. */
+  /**
+   * `path` begins with a slash and does not end with one. `checkNode` throws if the sender may not connect as a node.
+   * @throws OptionError if another node serves the path
+   */
   constructor(
     server: AppServer,
     path: string,
     stats: Pick<Stats, 'sockets'>,
     checkNode: (request: IncomingMessage) => void,
   ) {
+    const marked = server as { [PATHS]?: Map<string, ServerMount> };
+    marked[PATHS] ??= new Map();
+    this.#mounts = marked[PATHS];
+    if (this.#mounts.has(path)) {
+      const advice = 'close that one first, also before a module is reloaded, or use another path';
+      throw new OptionError('path', `path: another node already serves ${path} on this server; ${advice}`);
+    }
+    this.#mounts.set(path, this);
     this.#server = server;
     this.#path = path;
     this.#stats = stats;
@@ -52,14 +93,20 @@ export class ServerMount {
     this.#stopIntercepting = this.#intercept();
   }
 
-  /** Resolves with the URL of the path once the app has made its server listen. */
+  /** Resolves with the URL of the path once the app has made its server listen; with '' if the server has no port. */
   async listen(): Promise<string> {
     const server = this.#server;
-    if (!server.listening) await new Promise<void>((resolve) => server.once('listening', resolve));
-    const address = server.address();
-    if (address === null || typeof address === 'string') {
-      throw new OptionError('advertise', 'advertise: the server has no port, so you must set the URL of the node');
+    if (!server.listening) {
+      await new Promise<void>((resolve, reject) => {
+        server.once('listening', resolve);
+        this.#stopWaiting = () => {
+          server.off('listening', resolve);
+          reject(new Error('the node was closed before its server listened'));
+        };
+      });
     }
+    const address = server.address();
+    if (address === null || typeof address === 'string') return '';
     return listenUrl(address.address, address.port, hasTls(server)) + this.#path;
   }
 
@@ -74,6 +121,8 @@ export class ServerMount {
   /** The server stays open, because it belongs to the app. */
   async close(): Promise<void> {
     this.#stopIntercepting();
+    this.#stopWaiting?.();
+    if (this.#mounts.get(this.#path) === this) this.#mounts.delete(this.#path);
     // give the last bytes time to arrive
     setTimeout(() => this.destroySockets(), 100).unref();
   }

@@ -37,7 +37,7 @@ export class LinkWarnings {
   readonly #ports: LinkWarningsPorts;
   /** Why the last dial of each seed failed. */
   readonly #failures = new Map<string, DialFailure>();
-  /** Seeds at which a server answers, whether or not it is a node. */
+  /** Seeds and URLs of former members at which a server has answered during the start, whether or not it is a node. */
   readonly #answering = new Set<string>();
   readonly #strangers = new Set<NodeId>();
   readonly #timers = new Set<NodeJS.Timeout>();
@@ -91,7 +91,9 @@ export class LinkWarnings {
     end: LinkEnd,
     seed?: string,
   ): void {
-    if (seed !== undefined && (end.isForeign || end.kind === 'rejected')) this.#answering.add(seed);
+    const isJoining = this.#ports.core().state === 'joining';
+    if (isJoining && role === 'dialer' && (end.isForeign || end.kind === 'rejected'))
+      this.#answering.add(seed ?? remote);
     if (end.code === 'stranger' && peer !== null) return this.#onStranger(peer, role === 'dialer' ? remote : null);
     if (role === 'listener') {
       // anyone can cause this, so all addresses count as one repetition
@@ -99,7 +101,7 @@ export class LinkWarnings {
       return;
     }
     // the address of a failed member may have gone to another cluster, which only matters to a node that looks for its own
-    const matters = seed !== undefined || isOtherRelease(end) || this.#ports.core().state === 'joining';
+    const matters = seed !== undefined || isOtherRelease(end) || isJoining;
     if (matters && end.kind === 'rejected' && ['secret', 'differs', 'quarantined'].includes(end.code))
       this.#warn(`${seed ?? remote}: ${describe(end)}`);
   }

@@ -112,8 +112,10 @@ export class StreamConnection extends ClientConnection implements SessionSink {
       case 'position':
         this.#positions.set(message.channel, message.position);
         break;
-      case 'redirect':
       case 'next':
+        if (this.context.directUrls === null) return;
+        break;
+      case 'redirect':
       case 'pong':
         // not needed: the client was redirected over HTTP before, and reconnects to the same URL
         return;
@@ -214,6 +216,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
         info,
         relay: true,
         movable: request.movable,
+        directUrlOf: context.directUrls?.for(this.#response.req),
         ...(user === '' ? {} : { after: startOf(`@${user}`) }),
       },
       context.now(),

@@ -1,5 +1,6 @@
 /** The headers and query parameters with which a client opens a WebSocket. */
 import type { IncomingMessage } from 'node:http';
+import type { DirectUrlOf } from '../../core/session/types.js';
 import type { Subprotocol } from '../../wire/client.js';
 import type { Credentials } from '../auth/authenticator.js';
 
@@ -11,6 +12,7 @@ export interface UpgradeRequest extends Credentials {
   readonly isIdentified: boolean;
   /** This node must serve the client itself, not redirect it. */
   readonly relay: boolean;
+  readonly directUrlOf: DirectUrlOf | undefined;
   /** Where the client starts in its channels; `now` by default. */
   readonly after: string | undefined;
   /** The client need not send `subscribe` for these. */

@@ -323,7 +323,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
       startOf = startPositionsOf(upgrade.after ?? 'now', [...upgrade.channels, ...ownChannel]);
       const ownStart = user === '' ? {} : { after: after ?? startOf(`@${user}`) };
       const request = { user, address, grants, firstConnectedAt, info, relay, movable: true, ...ownStart };
-      this.session = context.core.openSession(this, request, context.now());
+      this.session = context.core.openSession(this, { ...request, directUrlOf: upgrade.directUrlOf }, context.now());
     } catch (error) {
       return this.#closeWith(context.boundary.handleError(error));
     }

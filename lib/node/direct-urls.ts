@@ -1,0 +1,55 @@
+/**
+ * Failover between app servers that have no load balancer in front. A node in an app relays, because it cannot know whether clients
+ * reach the other servers. A client that has reached this server under its own address does, so it is given their URLs.
+ */
+import type { IncomingMessage } from 'node:http';
+import { isLoopback } from '../config/complete.js';
+import type { DirectUrlOf } from '../core/session/types.js';
+import { LIMITS } from '../wire/limits.js';
+
+const PROXY_HEADERS = ['forwarded', 'via', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip'];
+
+export class DirectUrls {
+  readonly #own: URL;
+  /** The names under which the nodes know each other. */
+  readonly #hosts: ReadonlySet<string>;
+  readonly #usesCookies: boolean;
+
+  /** `usesCookies`: the app identifies clients by their requests, and browsers keep cookies from other hosts. */
+  constructor(ownUrl: string, seeds: readonly string[], usesCookies: boolean) {
+    this.#own = new URL(ownUrl);
+    this.#hosts = new Set([ownUrl, ...seeds].map((url) => new URL(url).hostname));
+    this.#usesCookies = usesCookies;
+  }
+
+  /** Undefined if the request may have come through a proxy. */
+  for({ headers, socket }: IncomingMessage): DirectUrlOf | undefined {
+    if (PROXY_HEADERS.some((name) => headers[name] !== undefined)) return undefined;
+    const asked = this.#parseKnown(`${this.#own.protocol}//${headers.host}`);
+    const defaultPort = this.#own.protocol === 'https:' ? 443 : 80;
+    if (asked === null || Number(asked.port || defaultPort) !== socket.localPort) return undefined;
+    // a proxy may have replaced the host, but not the address of the page
+    const page = headers.origin ?? headers.referer;
+    if (page !== undefined && this.#parseKnown(page) === null) return undefined;
+    return this.#translatorFor(asked.hostname);
+  }
+
+  #translatorFor(askedHost: string): DirectUrlOf {
+    return (nodeUrl) => {
+      if (!URL.canParse(nodeUrl)) return '';
+      const url = new URL(nodeUrl);
+      if (url.host === this.#own.host) return '';
+      // another port of this machine, under the name that the client's cookies belong to
+      if (url.hostname === this.#own.hostname) url.hostname = askedHost;
+      // the other machine would not know the user, or would refuse a page of this machine's loopback address
+      else if (this.#usesCookies || isLoopback(askedHost) !== isLoopback(url.hostname)) return '';
+      return url.href.replace(/\/$/, '');
+    };
+  }
+
+  #parseKnown(text: string): URL | null {
+    const start = text.slice(0, LIMITS.urlBytesMax);
+    const url = URL.canParse(start) ? new URL(start) : null;
+    return url !== null && (this.#hosts.has(url.hostname) || isLoopback(url.hostname)) ? url : null;
+  }
+}
