@@ -83,9 +83,8 @@ function seedsOf(
   url: string,
   sharesPort: boolean,
 ): Pick<MembershipOptions, 'seeds' | 'omitsOwnSeed'> {
-  const ownUrl = nodeUrlOf(url);
   const urls = new Set(seeds.map((seed) => nodeUrlOf(seed, tlsCert !== '')));
-  const isOwnSeed = urls.delete(ownUrl);
+  const isOwnSeed = urls.size > 0 && urls.delete(nodeUrlOf(url));
   if (sharesPort || (isOwnSeed && advertise !== '')) return { seeds: [...urls, url] };
   return { seeds: [...urls], omitsOwnSeed: isOwnSeed };
 }

@@ -8,7 +8,7 @@ import { coreOptions } from './core-options.js';
 import { checkPath, checkSeeds, DEFAULT_PATH, type Embedding, seedUrl, sharesPort } from './embedding.js';
 import { type AppServer, hasTls, listensSoon } from './http/server-mount.js';
 import { Node } from './node.js';
-import { withOptionNames } from './warnings.js';
+import { optionNamesFor } from './warnings.js';
 
 export interface CreateNodeOptions extends GivenOptions, Embedding {
   /** Takes missing options from `HALOD_…` environment variables and the files that they name, as the `halod` command does. */
@@ -26,7 +26,7 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
   try {
     return await startNode(options);
   } catch (error) {
-    if (error instanceof OptionError) error.message = withOptionNames(error.message);
+    if (error instanceof OptionError) error.message += optionNamesFor(error.message);
     throw error;
   }
 }

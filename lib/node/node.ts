@@ -288,7 +288,7 @@ export class Node extends AppCalls {
     const self = localNode(this.options, this.#identity, this.#url, this.#secrets);
     const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
       core: () => this.#core,
-      warn: (text, key) => this.#warnings.warn(text, key),
+      warn: (text, key) => this.#warnings.warnOfCluster(text, key),
       onRefused: (refusal) => this.#starter.onRefused?.(refusal),
     });
     this.#linkWarnings = warnings;

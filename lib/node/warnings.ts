@@ -7,7 +7,7 @@ import type { NodeEvents } from './events.js';
 const REPEAT_INTERVAL_MS = 30_000;
 /** Maximum number of warnings that are remembered to recognise repetitions. */
 const TEXTS_MAX = 100;
-const FLAG = /(?<![\w-])--([a-z][a-z-]*[a-z])/g;
+const FLAG = /(?<![\w-])--[a-z][a-z-]*[a-z]/g;
 
 export class Warnings {
   readonly #events: EventEmitter<NodeEvents>;
@@ -15,6 +15,7 @@ export class Warnings {
   readonly #log: (text: string) => void;
   readonly #isForApp: boolean;
   readonly #emittedAt = new Map<string, number>();
+  #hasServed = false;
 
   /** `isForApp`: warnings name options as an app writes them, instead of flags. */
   constructor(events: EventEmitter<NodeEvents>, now: () => number, log: (text: string) => void, isForApp: boolean) {
@@ -22,10 +23,22 @@ export class Warnings {
     this.#now = now;
     this.#log = log;
     this.#isForApp = isForApp;
+    events.on('state', (state) => {
+      this.#hasServed ||= state === 'serving';
+    });
   }
 
-  /** `key` identifies repetitions. If nobody listens, as before `createNode` has resolved, the process emits the warning. */
-  warn(text: string, key = text): void {
+  /** If nobody listens during the start, when the app does not have the node yet, the process emits the warning. */
+  warn(text: string): void {
+    this.#emit(text, text, !this.#hasServed);
+  }
+
+  /** A split cluster must not go unnoticed, so the process emits this warning whenever nobody listens. `key` identifies repetitions. */
+  warnOfCluster(text: string, key = text): void {
+    this.#emit(text, key, true);
+  }
+
+  #emit(text: string, key: string, mustBeSeen: boolean): void {
     const now = this.#now();
     if (now - (this.#emittedAt.get(key) ?? Number.NEGATIVE_INFINITY) < REPEAT_INTERVAL_MS) return;
     if (this.#emittedAt.size > TEXTS_MAX) this.#emittedAt.clear();
@@ -34,7 +47,7 @@ export class Warnings {
     const shown = this.#isForApp ? withOptionNames(text) : text;
     // listeners may call the core, but not from within its callbacks
     queueMicrotask(() => {
-      if (!this.#events.emit('warning', shown, false)) process.emitWarning(shown, 'HalodWarning');
+      if (!this.#events.emit('warning', shown, false) && mustBeSeen) process.emitWarning(shown, 'HalodWarning');
     });
   }
 
@@ -49,8 +62,18 @@ export class Warnings {
 
 /** Replaces the flags in a message with the options of `createNode`: `--trust-proxy` becomes `trustProxy`. */
 export function withOptionNames(text: string): string {
-  return text.replace(FLAG, (flag, name: string) => {
-    const key = OPTIONS.find((option) => option.name === name)?.key;
+  return text.replace(FLAG, (flag) => {
+    const key = optionOf(flag);
     return key === undefined ? flag : `\`${key}\``;
   });
+}
+
+/** For an error of `createNode`, whose text apps may rely on: a suffix that names the options for its flags; '' without flags. */
+export function optionNamesFor(text: string): string {
+  const keys = new Set(text.match(FLAG)?.flatMap((flag) => optionOf(flag) ?? []));
+  return keys.size === 0 ? '' : ` (in createNode: ${[...keys].join(', ')})`;
+}
+
+function optionOf(flag: string): string | undefined {
+  return OPTIONS.find(({ name }) => `--${name}` === flag)?.key;
 }

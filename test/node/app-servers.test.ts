@@ -66,6 +66,10 @@ test('only a client that has reached a server under its own address is given URL
     t.is(urlsFor(proxied), undefined);
 });
 
+test('an error of `createNode` names the options for the flags in it', async (t) => {
+  await t.throwsAsync(createNode({ mutualTls: true }), { message: /\(in createNode: tlsCert, tlsKey, tlsCa\)$/ });
+});
+
 test('a server that is about to listen is waited for', async (t) => {
   const server = appServer(t).listen(0, '127.0.0.1');
   t.false(server.listening);

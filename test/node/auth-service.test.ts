@@ -86,7 +86,7 @@ test('a client that the app refuses gets 401, and any client gets 503 while the 
   t.is(await status('banned'), 401);
   app.status = 500;
   t.is(await status('sid=1'), 503);
-  t.regex(warnings[0]!, /auth-url .* answered 500/);
+  t.regex(warnings[0]!, /`authUrl` .* answered 500/);
   app.status = 0;
   t.is(await status('sid=1'), 200);
 });

@@ -9,20 +9,21 @@ test('groups that have found each other under one name merge when the name gets 
   for (const seed of SEEDS) {
     const cluster = new Hosts({ seed, hosts: 4, seeds: [] });
     for (const host of [0, 1, 2, 3]) cluster.options.set(host, { seeds: [NAME] });
-    cluster.world.routes.set(NAME, { kind: 'name', hosts: [0, 1] });
-    cluster.start(0, 1);
-    cluster.run(5 * SECOND);
-    cluster.do({
-      kind: 'partition',
-      groups: [
-        [0, 1],
-        [2, 3],
-      ],
-      forMs: 20 * SECOND,
-    });
-    cluster.world.routes.set(NAME, { kind: 'name', hosts: [2, 3] });
-    cluster.start(2, 3);
-    cluster.run(19 * SECOND);
+    // the name has the addresses of the first pair, and later only those of the second
+    for (const hosts of [[0], [0, 1], [2], [2, 3]]) {
+      if (hosts.at(-1) === 2)
+        cluster.do({
+          kind: 'partition',
+          groups: [
+            [0, 1],
+            [2, 3],
+          ],
+          forMs: 10 * SECOND,
+        });
+      cluster.world.routes.set(NAME, { kind: 'name', hosts });
+      cluster.start(hosts.at(-1)!);
+      cluster.run(5 * SECOND);
+    }
     t.deepEqual(cluster.liveCounts, [2, 2, 2, 2], `seed ${seed}`);
     cluster.world.routes.set(NAME, { kind: 'name', hosts: [0, 1, 2, 3] });
     cluster.run(15 * SECOND);
