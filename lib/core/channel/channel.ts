@@ -18,7 +18,7 @@ export interface Deletion {
   readonly stamp: number;
   /** The id of the message to delete; null for all. */
   readonly id: string | null;
-  /** When the app asked for it, by this node's monotonic clock. Other nodes than the owner take the time at which they got it. */
+  /** When the app asked for it, by this node's monotonic clock; −∞ if another process stored it, whose clock may differ. */
   readonly askedAt: number;
 }
 

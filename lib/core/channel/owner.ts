@@ -156,8 +156,8 @@ export class Owner {
     if (!hasKnownNumber && !hasKnownId && channel.deletions.length === 0) return false;
     const id = messageIdOf(request);
     const deletion = channel.deletions.findLast((d) => d.id === id || d.id === null);
-    // a retry of what was stored before a deletion gets the answer that its first attempt missed
-    const isRetry = deletion !== undefined && this.#store.precedes(request, deletion);
+    // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
+    const isRetry = deletion !== undefined && request.firstTriedAt + 1 < deletion.askedAt;
     if (!hasKnownNumber && !hasKnownId && !isRetry) return false;
     const address = entries.find(channel, request, isRetry ? 0 : channel.clearedStamp);
     const wasRemoved = hasKnownId || (hasKnownNumber && request.seq <= producer.removedSeq);

@@ -10,8 +10,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { Contradiction, InvariantBroken } from '../errors.js';
 import { UserBytes } from '../memory/user-bytes.js';
-import type { AppendRequest } from '../types.js';
-import { Channel, type Deletion } from './channel.js';
+import { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { Deduplicator } from './deduplicator.js';
 import { Deletions } from './deletions.js';
@@ -145,12 +144,6 @@ export class ChannelStore {
     return Math.max(Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS, slot.lastStamp + 1);
   }
 
-  /** Whether the publisher first sent its message before this deletion. Two clocks must agree, as each alone may mislead. */
-  precedes({ firstTriedAt }: AppendRequest, { askedAt, stamp }: Deletion): boolean {
-    // ages and times are rounded to milliseconds
-    return firstTriedAt + 1 < askedAt && this.#ports.timeAt(firstTriedAt) < stamp / STAMPS_PER_MS + 1;
-  }
-
   /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
   append(log: SlotLog, channel: Channel, message: NewMessage, now: number, askedAt = now): number {
     const { slot } = log;
@@ -174,7 +167,7 @@ export class ChannelStore {
     if (entry.previous > part.last) this.skipTo(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
       const address = this.entries.copy(bytes, start, entry.length);
-      this.#index(channel, part, address, entry, now);
+      this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       return channel;
     }
     log.skipTo(entry.s);
@@ -189,7 +182,7 @@ export class ChannelStore {
     if (channel.setDelivered(part, s) && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
 
-  #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt = now): void {
+  #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt: number): void {
     const { log } = part;
     const { s, stamp, length } = entry;
     const { slot } = channel;

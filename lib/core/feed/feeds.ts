@@ -354,8 +354,8 @@ export class Feeds {
    */
   #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean, now: number): void {
     if (typeof reader.after === 'string' && reader.after !== 'start') {
-      // the owner has only said where `now` or `last-50` is
-      reader.after = result.position;
+      // the owner has only said where `now` or `last-50` is. If it knows of fewer messages than there may be, `start` brings the gap
+      reader.after = result.gap === null ? result.position : 'start';
       return;
     }
     this.#confirmStartByRead(feed, reader, result, now);

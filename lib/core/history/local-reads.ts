@@ -132,7 +132,9 @@ export class LocalReads {
     const channel = this.#store.channel(name);
     if (typeof after === 'string' && after !== 'start') {
       const position = this.#startPosition(channel, after, waitedMs, now);
-      return { gap: null, entries: [], position, complete: after === 'now', isSearching: false };
+      const lacksOlder = after !== 'now' && position.size === 0 && this.#mayHaveLostHistory(this.#slotOf(name));
+      const gap: Gap | null = lacksOlder ? { reason: 'lost', position } : null;
+      return { gap, entries: [], position, complete: after === 'now', isSearching: false };
     }
     const from = after === 'start' ? EMPTY_POSITION : after;
     const slot = this.#slotOf(name);

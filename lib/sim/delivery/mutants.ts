@@ -41,6 +41,20 @@ const WITHOUT_NUMBERS_AND_IDS: Edit = {
 
 export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
+    name: 'a new owner answers readers before it has delivered what it holds',
+    edit: { file: 'core/channel/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
+    profiles: ['arrivals'],
+    seedsMax: 8,
+    quick: true,
+  },
+  {
+    name: 'the ids of a channel stay taken after it was cleared',
+    edit: { file: 'core/channel/channel', find: 'if (deletion.id === null)', replace: 'if (false)' },
+    profiles: ['arrivals'],
+    seedsMax: 1,
+    quick: true,
+  },
+  {
     name: 'a restarted node mistakes an answer to its previous process for the answer to a new publish',
     edit: {
       file: 'core/routing/publish-router',

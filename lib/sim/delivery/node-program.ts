@@ -212,6 +212,13 @@ export class DeliveryNodeProgram implements Program {
     this.#endTurn(now);
   }
 
+  /** Runs one turn of an app in the node's own process, unless the node still reads its journal. */
+  withCore(run: (core: Core, now: number) => void, now: number): void {
+    if (this.#deferredInputs !== undefined) return;
+    run(this.core, now);
+    this.#endTurn(now);
+  }
+
   /** Simulates a bug in membership: from now on the node does not know of this host. `nobody` ends that. */
   #overlook(host: string): void {
     const { membership } = this.core;

@@ -61,6 +61,8 @@ function checkCopies(running: readonly DeliveryNodeProgram[], acks: number, viol
         if (copies < copiesDue && i >= excusedCount)
           violations.push({ rule: 'under-replicated', what: `${entryName} of ${channel}: ${copies} copies` });
         const message = entry.publisher === '' ? entry.id : `${entry.publisher} ${entry.seq}`;
+        // clearing a channel frees its ids
+        if (entry.kind === 'deletion' && entry.data === 'null') seen.clear();
         if (seen.has(message)) violations.push({ rule: 'ordered-twice', what: `${message} in ${channel} at ${id}` });
         seen.add(message);
       }

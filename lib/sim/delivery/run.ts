@@ -17,6 +17,7 @@ import { PollingProgram } from './polling-program.js';
 import { checkRecovery } from './recovery.js';
 import { CLIENTS_START_MS, type DeliveryScenario } from './scenario.js';
 import { StreamProgram } from './stream-program.js';
+import { VISITED_PREFIX, Visitors } from './visitors.js';
 
 export interface DeliveryViolation {
   readonly rule: string;
@@ -67,6 +68,7 @@ const MAY_RECOVER: ReadonlySet<string> = new Set([
   'lost',
   'disagreed',
   'unanswered',
+  'unserved',
   'unlisted',
   'different-listings',
 ]);
@@ -130,6 +132,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
               record({ kind: 'node', node: `${host}`, event: topic, detail: text });
             },
             onStored: (entry) => {
+              if (entry.channel.startsWith(VISITED_PREFIX)) return;
               const [p, n] = nameOf(entry);
               record({ kind: 'stored', ch: entry.channel, p, n, at: `${entry.logId}.${entry.s.toString(36)}` });
             },
@@ -164,6 +167,8 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
     },
   });
   const historyReads = new HistoryReads(world, scenario, record);
+  const { visitorsWriteUntil } = scenario;
+  const visitors = visitorsWriteUntil === undefined ? null : new Visitors(world, scenario, visitorsWriteUntil);
 
   for (let i = 0; i < nodes; i++) world.at(i * 20, () => world.start(i));
   for (let i = nodes; i < hosts; i++) world.at(CLIENTS_START_MS + i, () => world.start(i));
@@ -175,6 +180,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
     isPublishing = false;
     world.run(world.now + scenario.recoveryMs - PUBLISHING_AFTER_FAULTS_MS);
     checkRecovery(world, scenario, violations);
+    if (visitors !== null) eventCounts.set('arrival', visitors.judge(violations));
     const unanswered = historyReads.readAllChannels();
     if (unanswered > 0) violations.push({ rule: 'liveness', what: `${unanswered} queries for history have no answer` });
   } catch (error) {

@@ -33,6 +33,7 @@ export const DELIVERY_PROFILES = [
   'cut-off',
   'leaky',
   'outage',
+  'arrivals',
 ] as const;
 export type DeliveryProfile = (typeof DELIVERY_PROFILES)[number];
 
@@ -57,6 +58,8 @@ export interface DeliveryScenario {
   readonly journal?: boolean;
   /** Single frames to clients may be lost, while the connection stays open. */
   readonly losesFrames?: boolean;
+  /** Set if readers arrive throughout the run (visitors.ts). Their channels are written until this time. */
+  readonly visitorsWriteUntil?: number;
 }
 
 /** Clients start one after the other from this time on, when all nodes have started. */
@@ -76,6 +79,7 @@ const LONG_PROFILES: ReadonlySet<DeliveryProfile> = new Set(['quiet', 'planned',
 
 export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): DeliveryScenario {
   if (isCrowded(profile)) return makeCrowded(seed, profile);
+  if (profile === 'arrivals') return withArrivals(seed);
   // streams 5 and 6 of random numbers are independent, so a change to the HTTP clients does not affect the rest
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick(NODE_COUNTS[profile] ?? [2, 3, 3, 3, 5, 5]);
@@ -107,6 +111,23 @@ export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): De
     // if the answer to `connect` is lost, a client only tries again after its connect timeout
     recoveryMs: profile === 'leaky' ? CLIENT_LIMITS.connectMs + 15_000 : 25_000,
     expectsGaps: smallHistory,
+  };
+}
+
+/** A run of another profile, with readers that arrive besides those that stay. */
+function withArrivals(seed: number): DeliveryScenario {
+  const base = makeDeliveryScenario(seed, (['quiet', 'planned', 'outage', 'noisy'] as const)[seed % 4]!);
+  const maySplit = base.profile === 'noisy' || base.profile === 'outage';
+  return {
+    ...base,
+    profile: 'arrivals',
+    faults: base.faults.map((fault) =>
+      fault.kind === 'restart' && base.journal ? { ...fault, keepsDisk: true } : fault,
+    ),
+    // a part of a cluster knows only what it holds: so all nodes hold everything, and it is written before the faults
+    channels: { ...base.channels, history: CHANNELS_DEFAULTS.history, ...(maySplit ? { copies: base.nodes } : {}) },
+    visitorsWriteUntil: maySplit ? 0 : base.faultsEndAt,
+    expectsGaps: false,
   };
 }
 
