@@ -1,5 +1,5 @@
 /** Debian's Chromium without a display. It records the errors of pages, so that tests can require that there are none. */
-import { type Browser, chromium, type Page } from 'playwright-core';
+import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
 
 const PATH = '/usr/bin/chromium';
 const ARGUMENTS = [
@@ -16,9 +16,40 @@ export function launch(): Promise<Browser> {
   return chromium.launch({ executablePath: PATH, args: ARGUMENTS });
 }
 
+export const LAPTOP = { width: 1280, height: 800 };
+export const PHONE = { width: 390, height: 844 };
+
+/** Those of the elements that are not completely on the screen, without scrolling. */
+export function offScreen(page: Page, selector: string): Promise<string[]> {
+  return page.locator(selector).evaluateAll((elements) =>
+    elements
+      .filter((element) => {
+        const { top, right, bottom, left, width } = element.getBoundingClientRect();
+        return width === 0 || top < 0 || left < 0 || right > innerWidth || bottom > innerHeight;
+      })
+      .map((element) => element.outerHTML),
+  );
+}
+
+/** Whether the characters of this text, which is in one text node of the element, appear from left to right. */
+export function readsLeftToRight(element: Locator, text: string): Promise<boolean> {
+  return element.evaluate((root, wanted) => {
+    const walker = document.createTreeWalker(root, NodeFilter.SHOW_TEXT);
+    while (walker.nextNode() && !walker.currentNode.textContent!.includes(wanted));
+    const start = walker.currentNode.textContent!.indexOf(wanted);
+    const lefts = [...wanted].map((_, index) => {
+      const range = new Range();
+      range.setStart(walker.currentNode, start + index);
+      range.setEnd(walker.currentNode, start + index + 1);
+      return range.getBoundingClientRect().left;
+    });
+    return lefts.every((left, index) => index === 0 || left > lefts[index - 1]!);
+  }, text);
+}
+
 /** Opens a page, and collects the errors on it. */
 export async function openPage(browser: Browser, url: string): Promise<{ page: Page; errors: string[] }> {
-  const page = await browser.newPage();
+  const page = await browser.newPage({ viewport: LAPTOP });
   page.setDefaultTimeout(60_000);
   const errors: string[] = [];
   page.on('pageerror', (error) => errors.push(error.message));

@@ -1,7 +1,7 @@
 /** The console in a real browser. */
 import test from 'ava';
 import { createNode } from '../../lib/index.js';
-import { launch, openPage } from './chromium.js';
+import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
 test('the console shows the nodes, watches a channel and publishes to it', async (t) => {
   const first = await createNode({ port: 0, preset: 'local' });
@@ -19,7 +19,21 @@ test('the console shows the nodes, watches a channel and publishes to it', async
     await page.locator('#messages li', { hasText: '<img src=x onerror=alert(1)>' }).waitFor();
     t.is(await page.locator('#messages img').count(), 0, 'published HTML is shown as text');
     t.regex((await page.textContent('#published'))!, /^stored on 2 nodes$/);
+    t.deepEqual(await offScreen(page, '#health, #nodes td, #publish button'), []);
+
+    await first.publish('room:1', { name: '\u2069\u202eeve', age: 12 }, { id: 'x'.repeat(60) });
+    const line = page.locator('#messages li', { hasText: '"\\u2069\\u202eeve"' });
+    t.true(await readsLeftToRight(line, ':12}'));
+    await page.setViewportSize(PHONE);
+    await page.evaluate(() => scrollTo(0, 0));
+    t.deepEqual(await offScreen(page, '#health, #nodes td:not(:empty)'), []);
+    t.true((await line.locator('> span').boundingBox())!.width > 0.8 * PHONE.width);
     t.deepEqual(errors, []);
+
+    await first.close({ drain: false });
+    await page.locator('#health', { hasText: `1 node failed Restart or replace ${first.url}` }).waitFor();
+    await second.close({ drain: false });
+    await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
   } finally {
     await browser.close();
     await second.close({ drain: false });
@@ -33,7 +47,9 @@ test('the console of a cluster with an API key and tokens asks for the key, and 
   const browser = await launch();
   try {
     const { page } = await openPage(browser, `${node.url}/console`);
-    await page.locator('#key').waitFor();
+    await page.setViewportSize(PHONE);
+    await page.getByText('This cluster needs its API key').waitFor();
+    t.deepEqual(await offScreen(page, '#key input, #key button'), []);
     await page.fill('#key-value', 'open sesame');
     await page.click('#key button');
     await page.getByText(node.id).waitFor();

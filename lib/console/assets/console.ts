@@ -1,114 +1,125 @@
 /**
- * The web console of a node: the nodes of the cluster, the owners of slots, message rates, and a live view of any channel.
+ * The web console of a node: the health and nodes of the cluster, message rates, and a live view of any channel.
  * It only uses public interfaces: `GET /v1/cluster`, `/metrics` and halod/client. Text is never inserted as HTML.
  */
-import { colourVariable, drawBar } from './bar.js';
-import { apiHeaders, startKeyForm } from './key.js';
+import { type Cluster, type ClusterNode, countOf, isLive } from './cluster.js';
+import { type Finding, healthOf } from './health.js';
+import { apiHeaders, apiKey, startKeyForm } from './key.js';
 import { readRates } from './rates.js';
+import { textElement } from './text.js';
 import { startViewer } from './viewer.js';
 
-interface ClusterNode {
-  readonly id: string;
-  readonly url: string;
-  readonly state: string;
-  readonly weight: number;
-  readonly zone: string;
-  readonly slots: number;
-  /** -1 if the node has not reported it yet. */
-  readonly connections: number;
-  readonly version: string;
-}
-
-interface Cluster {
-  readonly cluster: string;
-  readonly iteration: string;
-  readonly slots: number;
-  readonly copies: number;
-  readonly self: string;
-  readonly nodes: readonly ClusterNode[];
-  /** The index in `nodes` of each slot's owner, or -1. */
-  readonly owners: readonly number[];
-  readonly wanted: { readonly nodes: number; readonly why: string };
-}
-
 const REFRESH_INTERVAL_MS = 1_000;
-const LIVE_STATES = new Set(['alive', 'suspect', 'draining', 'joining']);
+const COLOURS = 8;
 
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
-const bar = byId('bar') as HTMLCanvasElement;
-let cluster: Cluster | undefined;
 
 async function refresh(): Promise<void> {
-  try {
-    const answer = await fetch('/v1/cluster', { headers: apiHeaders(), signal: AbortSignal.timeout(5_000) });
-    byId('key').hidden = answer.status !== 401;
-    if (!answer.ok) throw new Error(await reasonOf(answer));
-    cluster = (await answer.json()) as Cluster;
-    show(cluster);
-    byId('trouble').textContent = '';
-  } catch (error) {
-    byId('trouble').textContent = `no data from this node: ${error instanceof Error ? error.message : String(error)}`;
-  }
+  const findings = await load().catch((error: Error): Finding[] => {
+    const advice = `Check that it runs, or open the console of another node. (${error.message})`;
+    return [{ level: 'bad', title: 'This node does not answer', advice }];
+  });
+  showHealth(findings);
   const rates = await readRates();
   byId('figure-published').textContent = rates ? format(rates.published) : '–';
   byId('figure-delivered').textContent = rates ? format(rates.delivered) : '–';
 }
 
-function show({ cluster: name, nodes, slots, copies, iteration, owners, self, wanted }: Cluster): void {
-  const members = nodes.filter((node) => node.state !== 'left');
-  const live = nodes.filter((node) => LIVE_STATES.has(node.state));
+/** Shows the cluster. If it cannot be read, what was shown before stays, marked as stale. */
+async function load(): Promise<Finding[]> {
+  let isStale = true;
+  try {
+    const answer = await fetch('/v1/cluster', { headers: apiHeaders(), signal: AbortSignal.timeout(5_000) });
+    byId('key').hidden = answer.status !== 401 && answer.status !== 403;
+    if (!byId('key').hidden) {
+      const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';
+      return [{ level: 'warn', title, advice: 'Enter the value of --api-key. It is kept until you close this tab.' }];
+    }
+    if (!answer.ok) throw new Error(await reasonOf(answer));
+    const cluster = (await answer.json()) as Cluster;
+    show(cluster);
+    isStale = false;
+    return healthOf(cluster);
+  } finally {
+    document.body.classList.toggle('stale', isStale);
+  }
+}
+
+function showHealth(findings: readonly Finding[]): void {
+  const list = byId('findings');
+  // screen readers announce each change
+  if (list.dataset['shown'] === JSON.stringify(findings)) return;
+  list.dataset['shown'] = JSON.stringify(findings);
+  byId('health').dataset['level'] = findings[0]!.level;
+  const items = findings.map(({ level, title, advice }) => {
+    const item = document.createElement('li');
+    item.append(textElement('b', title, level), ' ', textElement('span', advice));
+    return item;
+  });
+  list.replaceChildren(...items);
+}
+
+function show({ cluster: name, nodes, slots, copies, iteration, self, wanted }: Cluster): void {
+  // nodes get their colours in the order of their start, as in the demo
+  const members = [...nodes]
+    .sort((a, b) => a.generation - b.generation)
+    .map((node, index) => ({ node, colour: `var(--node-${index % COLOURS})` }))
+    .filter(({ node }) => node.state !== 'left');
+  const live = nodes.filter(isLive);
   byId('cluster-name').textContent = name;
   byId('figure-nodes').textContent =
     live.length === members.length ? String(live.length) : `${live.length} of ${members.length}`;
   byId('figure-clients').textContent = format(live.reduce((sum, node) => sum + Math.max(0, node.connections), 0));
-  byId('figure-slots').textContent = format(slots);
-  byId('figure-copies').textContent = String(copies);
-  byId('figure-iteration').textContent = iteration;
-  byId('wanted').textContent = `${wanted.nodes === 1 ? '1 node' : `${wanted.nodes} nodes`} wanted: ${wanted.why}`;
-  drawBar(bar, owners);
-  // not `members.map`, because the index in `nodes` decides the colour
-  const rows = nodes.map((node, index) => (node.state === 'left' ? '' : row(node, index, slots, node.id === self)));
-  byId('nodes').replaceChildren(...rows.filter((line) => line !== ''));
+  byId('table').textContent = `${countOf(slots, 'slot')}, each on ${countOf(copies, 'node')} · table ${iteration}`;
+  byId('wanted').textContent = `${countOf(wanted.nodes, 'node')} wanted: ${wanted.why}`;
+  byId('bar').replaceChildren(...members.map(({ node, colour }) => patch(colour, percentOf(node.slots, slots))));
+  byId('nodes').replaceChildren(...members.map(({ node, colour }) => row(node, colour, slots, node.id === self)));
 }
 
-function row(node: ClusterNode, index: number, slots: number, isSelf: boolean): HTMLTableRowElement {
-  const dot = document.createElement('i');
-  dot.style.background = `var(${colourVariable(index)})`;
-  const id = cell('', 'id');
-  id.append(dot, node.id, isSelf ? ' (this node)' : '');
-  const address = cell('');
-  const link = document.createElement('a');
-  link.textContent = node.url;
+function patch(colour: string, width = ''): HTMLElement {
+  const element = document.createElement('i');
+  Object.assign(element.style, { background: colour, width });
+  return element;
+}
+
+function row(node: ClusterNode, colour: string, slots: number, isSelf: boolean): HTMLTableRowElement {
+  const id = textElement('td', node.id, 'id');
+  id.prepend(patch(colour));
+  if (isSelf) id.append(textElement('small', ' this node', 'quiet'));
+  const address = textElement('td', '', 'address');
+  const link = textElement('a', node.url) as HTMLAnchorElement;
   // A node chooses its own URL, which might be `javascript:…`, so only http and https URLs become links.
   if (/^https?:\/\//.test(node.url)) link.href = `${node.url}/console`;
   address.append(link);
-  const stateClass = node.state === 'alive' ? 'good' : LIVE_STATES.has(node.state) ? 'warn' : 'bad';
   const line = document.createElement('tr');
   line.append(
     id,
+    textElement('td', node.state, `state ${node.state === 'alive' ? 'good' : isLive(node) ? 'warn' : 'bad'}`),
     address,
-    cell(node.state, stateClass),
-    cell(format(node.slots), 'number'),
-    cell(`${((100 * node.slots) / slots).toFixed(1)} %`, 'number'),
-    cell(clientsOf(node), 'number'),
-    cell(String(node.weight), 'number'),
-    cell(node.zone),
-    cell(node.version),
+    fact('slots', `${format(node.slots)} (${percentOf(node.slots, slots)})`),
+    fact('clients', clientsOf(node)),
+    fact('weight', String(node.weight)),
+    fact('zone', node.zone),
+    fact('version', node.version),
   );
   return line;
 }
 
-/** Empty for a dead node. */
-function clientsOf({ state, connections }: ClusterNode): string {
-  if (!LIVE_STATES.has(state)) return '';
-  return connections < 0 ? '?' : format(connections);
+/** A narrow screen has no head of the table, and shows the label in each cell. */
+function fact(label: string, text: string): HTMLElement {
+  const cell = textElement('td', text);
+  cell.dataset['label'] = label;
+  return cell;
 }
 
-function cell(text: string, className = ''): HTMLTableCellElement {
-  const element = document.createElement('td');
-  element.textContent = text;
-  element.className = className;
-  return element;
+/** Empty for a dead node. */
+function clientsOf(node: ClusterNode): string {
+  if (!isLive(node)) return '';
+  return node.connections < 0 ? '?' : format(node.connections);
+}
+
+function percentOf(part: number, whole: number): string {
+  return `${((100 * part) / whole).toFixed(1)}%`;
 }
 
 function format(n: number): string {
@@ -130,8 +141,6 @@ async function keepRefreshing(): Promise<void> {
   }
 }
 
-new ResizeObserver(() => cluster && drawBar(bar, cluster.owners)).observe(bar);
-matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => cluster && drawBar(bar, cluster.owners));
 startKeyForm(byId('key') as HTMLFormElement, byId('key-value') as HTMLInputElement);
 startViewer();
 void keepRefreshing();

@@ -14,7 +14,7 @@ export function apiHeaders(): Record<string, string> {
 export function startKeyForm(form: HTMLFormElement, input: HTMLInputElement): void {
   form.addEventListener('submit', (event) => {
     event.preventDefault();
-    sessionStorage.setItem(STORAGE_KEY, input.value);
+    sessionStorage.setItem(STORAGE_KEY, input.value.trim());
     input.value = '';
     form.hidden = true;
   });

@@ -1,5 +1,6 @@
 /** Shows one channel live through halod/client, and publishes to it. */
 import { apiKey } from './key.js';
+import { jsonElement, textElement } from './text.js';
 
 type ClientModule = typeof import('../../client/index.js');
 type Client = ReturnType<ClientModule['connect']>;
@@ -37,12 +38,12 @@ export function startViewer(): void {
     try {
       const subscription = newClient.subscribe(channel, { after });
       subscription.on('message', (message) => {
-        append(list, clock(message.time), JSON.stringify(message.data), message.id);
+        append(list, clock(message.time), jsonElement(message.data), message.id);
       });
-      subscription.on('gap', (gap) => append(list, '', `messages are missing here (${gap.reason})`, '', 'problem'));
-      subscription.on('error', (error) => append(list, '', error.message, '', 'problem'));
+      subscription.on('gap', (gap) => problem(list, `messages are missing here (${gap.reason})`));
+      subscription.on('error', (error) => problem(list, error.message));
     } catch (error) {
-      append(list, '', (error as Error).message, '', 'problem');
+      problem(list, (error as Error).message);
       return;
     }
     dataInput.disabled = false;
@@ -71,18 +72,13 @@ function readData(text: string): unknown {
   }
 }
 
-function append(list: HTMLElement, time: string, text: string, id: string, className = ''): void {
+function problem(list: HTMLElement, text: string): void {
+  append(list, '', textElement('span', text, 'bad'), '');
+}
+
+function append(list: HTMLElement, time: string, content: HTMLElement, id: string): void {
   const item = document.createElement('li');
-  item.className = className;
-  for (const [tag, content] of [
-    ['time', time],
-    ['span', text],
-    ['small', id],
-  ] as const) {
-    const element = document.createElement(tag);
-    element.textContent = content;
-    item.append(element);
-  }
+  item.append(textElement('time', time), content, textElement('small', id));
   // the list scrolls on only if it is already within two lines (40 px) of its end
   const atEnd = list.scrollHeight - list.scrollTop - list.clientHeight < 40;
   list.append(item);

@@ -1,0 +1,77 @@
+/** Says whether a cluster is healthy and, if not, what its operator should do. */
+import { type Cluster, countOf, isLive } from './cluster.js';
+
+export interface Finding {
+  readonly level: 'good' | 'warn' | 'bad';
+  readonly title: string;
+  readonly advice: string;
+}
+
+/** A finding names at most this many nodes, because the table lists them all. */
+const NAMED_MAX = 3;
+
+/** At least one finding, the most urgent first. */
+export function healthOf(cluster: Cluster): Finding[] {
+  const findings = [...outages(cluster), ...risks(cluster)];
+  if (findings.length > 0) return findings;
+  const live = cluster.nodes.filter(isLive).length;
+  const copies = countOf(cluster.copies, 'node');
+  return [
+    { level: 'good', title: 'Healthy', advice: `${countOf(live, 'node')} up. Each message is kept on ${copies}.` },
+  ];
+}
+
+function* outages({ nodes, slots, acks }: Cluster): Generator<Finding> {
+  const live = nodes.filter(isLive);
+  const failed = nodes.filter(({ state }) => state === 'failed');
+  const unowned = slots - live.reduce((sum, node) => sum + node.slots, 0);
+  if (failed.length > 0) {
+    const effect =
+      live.length < acks
+        ? `Fewer than ${acks} nodes are left, so a new message has too few copies or is refused.`
+        : unowned > 0
+          ? ''
+          : 'The other nodes have taken over.';
+    const advice = `Restart or replace ${addressesOf(failed)}. If the process runs, check the network. ${effect}`;
+    yield { level: 'bad', title: `${countOf(failed.length, 'node')} failed`, advice };
+  }
+  if (unowned > 0) {
+    const advice =
+      'Their channels cannot be used. If this lasts, start the missing nodes, and check the seeds of this one.';
+    yield { level: 'bad', title: `${countOf(unowned, 'slot')} without a live owner`, advice };
+  }
+}
+
+function* risks({ nodes, copies, wanted }: Cluster): Generator<Finding> {
+  const live = nodes.filter(isLive);
+  const inState = (state: string) => nodes.filter((node) => node.state === state);
+  const warn = (title: string, advice: string): Finding => ({ level: 'warn', title, advice });
+  const suspect = inState('suspect');
+  if (suspect.length > 0)
+    yield warn(
+      `${countOf(suspect.length, 'node')} not answering`,
+      `Check the load and network of ${addressesOf(suspect)}.`,
+    );
+  if (live.length < copies && inState('failed').length === 0) {
+    const title = live.length === 1 ? 'Running on one node, without copies' : `Only ${live.length} of ${copies} copies`;
+    yield warn(title, `For production, start ${countOf(copies - live.length, 'more node')} with this one as --seed.`);
+  }
+  if (wanted.load.nodes > live.length)
+    yield warn(
+      'More nodes are needed',
+      `Start ${countOf(wanted.load.nodes - live.length, 'more node')}: ${wanted.load.why}.`,
+    );
+  for (const state of ['joining', 'draining']) {
+    const { length } = inState(state);
+    if (length > 0)
+      yield warn(`${countOf(length, 'node')} ${state}`, 'Wait for this to end before you stop another node.');
+  }
+  const versions = [...new Set(live.map(({ version }) => version))];
+  if (versions.length > 1)
+    yield warn(`Mixed versions: ${versions.join(', ')}`, 'Finish the upgrade, one node at a time.');
+}
+
+function addressesOf(nodes: Cluster['nodes']): string {
+  const named = nodes.slice(0, NAMED_MAX).map(({ url }) => url);
+  return named.join(', ') + (nodes.length > NAMED_MAX ? ` and ${nodes.length - NAMED_MAX} more` : '');
+}
