@@ -17,9 +17,15 @@ function takeText(event: FormEvent<HTMLFormElement>): string {
   return text;
 }
 
+/** A box of its own, so that no character in a user's text can reverse the text next to it. */
+function UserText({ value }: { value: unknown }) {
+  // any user can publish any JSON, and React throws if it is asked to show an object
+  return <bdi style={{ display: 'inline-block' }}>{typeof value === 'string' ? value : JSON.stringify(value)}</bdi>;
+}
+
 function Room({ room, user }: { room: string; user: string }) {
   const [isTyping, setTyping] = useState(false);
-  const { messages, publish, loadOlder, error } = useChannel<string>(room, { last: 20 });
+  const { messages, publish, loadOlder, error } = useChannel<unknown>(room, { last: 20 });
   const { members } = usePresence(room, { typing: isTyping });
   if (error) return <p role="alert">You may not read this room.</p>;
   const send = (event: FormEvent<HTMLFormElement>) => {
@@ -31,7 +37,7 @@ function Room({ room, user }: { room: string; user: string }) {
       <ul>
         {members.map((member) => (
           <li key={member.user}>
-            {member.user} {member.state?.typing ? 'is typing' : ''}
+            <UserText value={member.user} /> {member.state?.typing ? 'is typing' : ''}
             {user === 'admin' && (
               <button type="button" onClick={() => post('/kick', { user: member.user, room })}>
                 kick {member.user}
@@ -46,7 +52,7 @@ function Room({ room, user }: { room: string; user: string }) {
       <ol>
         {messages.map((message) => (
           <li key={message.id}>
-            <b>{message.user}</b> {message.data}
+            <b><UserText value={message.user} /></b> <UserText value={message.data} />
           </li>
         ))}
       </ol>

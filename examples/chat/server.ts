@@ -24,7 +24,9 @@ const halod = await createNode({
 });
 
 app.get('/', (_req, res) =>
-  res.send('<!doctype html><title>Chat</title><main></main><script type="module" src="page.js"></script>'),
+  res.send(
+    '<!doctype html><meta name="viewport" content="width=device-width"><title>Chat</title><main></main><script type="module" src="page.js"></script>',
+  ),
 );
 app.get('/page.js', (_req, res) => res.type('js').send(outputFiles[0]!.text));
 app.get('/me', (req, res) => res.json({ user: req.session!['user'] ?? null }));

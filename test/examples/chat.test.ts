@@ -5,8 +5,9 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import { readsLeftToRight } from '../console/chromium.js';
 import { balance } from '../node/balancer.js';
-import { within } from '../node/running.js';
+import { post, within } from '../node/running.js';
 
 const CHROMIUM = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
 const KEY = 'the api key of this test';
@@ -105,4 +106,9 @@ const messages = (page: Page): Promise<string[]> => page.locator('ol li').allTex
   await bob.getByText('garden').click();
   await say(bob, 'alone among flowers');
   await bob.getByText('alone among flowers').waitFor();
+
+  const survivor = { url: `http://127.0.0.1:${instances.find((each) => each !== instanceOfAlice)!.port}/halod` };
+  const message = { channel: 'room:garden', as: '\u2069\u202eeve', data: { pay: 100 } };
+  t.is((await post(survivor, '/v1/publish', message, { authorization: `Bearer ${KEY}` })).status, 200);
+  t.true(await readsLeftToRight(bob.locator('ol li', { hasText: 'pay' }), '{"pay":100}'));
 });
