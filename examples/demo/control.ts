@@ -1,13 +1,18 @@
 /**
  * A small HTTP server on loopback, through which the page sets the load, and adds, drains and kills nodes. It requires a key
  * that is only in the address printed by the demo, because any other page open in the same browser can reach the server too.
+ * It also passes on the page from any node that is up, so that the printed address outlives each node.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type Server } from 'node:http';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
+const NODE_TIMEOUT_MS = 5_000;
+
 export interface ControlActions {
+  /** URLs of the nodes that are up. */
+  urls(): readonly string[];
   add(): Promise<void>;
   drain(node: number): void;
   kill(node: number): void;
@@ -24,6 +29,7 @@ export interface ControlServer {
 export async function startControl(actions: ControlActions): Promise<ControlServer> {
   const key = randomBytes(18).toString('base64url');
   const server: Server = createServer(async (request, response) => {
+    if (request.method === 'GET') return passOn(request, response, actions.urls());
     response.setHeader('access-control-allow-origin', '*');
     response.setHeader('access-control-allow-headers', 'authorization');
     if (request.method === 'OPTIONS') {
@@ -36,6 +42,23 @@ export async function startControl(actions: ControlActions): Promise<ControlServ
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   return { port: (server.address() as AddressInfo).port, key, close: () => void server.close() };
+}
+
+async function passOn(request: IncomingMessage, response: ServerResponse, nodes: readonly string[]): Promise<void> {
+  // another site may have pointed its own name at this address
+  const isForThisServer = request.headers.host === `127.0.0.1:${request.socket.localPort}`;
+  if (!isForThisServer || !request.url?.startsWith('/')) return void response.writeHead(403).end();
+  for (const node of nodes) {
+    try {
+      const answer = await fetch(node + request.url, { signal: AbortSignal.timeout(NODE_TIMEOUT_MS) });
+      const body = Buffer.from(await answer.arrayBuffer());
+      const headers = [...answer.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name));
+      return void response.writeHead(answer.status, headers.flat()).end(body);
+    } catch {
+      // this node has just been killed
+    }
+  }
+  response.writeHead(503).end('no node answers');
 }
 
 async function act(request: IncomingMessage, key: string, actions: ControlActions): Promise<readonly [number, string]> {

@@ -73,6 +73,7 @@ async function run(options: DemoOptions): Promise<void> {
   const announcer = connect(fleet.urls());
   const talk = new Talk(feed, people, announcer, options.speed);
   const control = await startControl({
+    urls: () => fleet.urls(),
     add: async () => void (await fleet.start()),
     drain: (node) => fleet.drain(node),
     kill: (node) => {
@@ -85,7 +86,7 @@ async function run(options: DemoOptions): Promise<void> {
       talk.perSecond = (options.speed * people.wanted) / options.users;
     },
   });
-  const url = `${fleet.urls()[0]}/#control=${control.port}.${control.key}`;
+  const url = `http://127.0.0.1:${control.port}/#control=${control.port}.${control.key}`;
   const seconds = ((performance.now() - startedAt) / 1_000).toFixed(1);
   print(
     `${options.nodes} ${options.nodes === 1 ? 'node is' : 'nodes are'} up after ${seconds} s; more start as users connect`,

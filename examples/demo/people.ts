@@ -109,7 +109,7 @@ export class People {
     const person: Person = { name, room, client, ready, node: 0, lastNode: 0, spokeAt: performance.now() };
     messages.on('message', (message) => {
       // messages of the page's viewers, and announcements, have no number
-      const { n } = message.data as ChatData;
+      const { n } = (message.data ?? {}) as ChatData;
       if (n !== undefined) this.#ledger.onDelivery(name, room, n, performance.now());
     });
     client.on('state', (state) => {

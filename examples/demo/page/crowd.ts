@@ -6,7 +6,7 @@ import { colourIndex, initials } from './palette.js';
 import { NODES_MAX, type NodeStatus, type PulseNode, type PulseUser } from './pulse.js';
 
 /** All dots have the largest of these sizes that fits, in pixels. Only the first has room for initials. */
-const DOT_SIZES = [32, 20, 14, 10] as const;
+const DOT_SIZES = [32, 20, 14, 10, 6] as const;
 /** Space between dots, relative to their size. */
 const GAP = 0.2;
 /** Waiting dots sit on circles inside the halo: radius of the largest, and distance between two, relative to the halo's width. */

@@ -1,6 +1,6 @@
 /**
- * The page of the demo. It is a client like any other: it connects to the node it was loaded from, reads the rooms and the
- * demo's state as channels, and asks any live node for the table.
+ * The page of the demo. It is a client like any other: it connects to one of the nodes, reads the rooms and the demo's state
+ * as channels, and asks any live node for the table.
  */
 import { Control } from './control.js';
 import { Crowd, VIEWER } from './crowd.js';
@@ -50,9 +50,12 @@ const crowd = new Crowd(byId('stage'), {
 startTheme(byId('theme'), () => halo.forgetColours());
 
 const viewerNick = `guest-${Math.random().toString(36).slice(2, 6)}`;
-const client = connect([location.origin], { user: viewerNick });
 let pulse: Pulse | undefined;
-let cluster: Cluster | undefined;
+let cluster = (await (await fetch('/v1/cluster')).json()) as Cluster;
+const client = connect(
+  cluster.nodes.filter(({ state }) => state !== 'failed' && state !== 'left').map(({ url }) => url),
+  { user: viewerNick },
+);
 /** URL of the node that serves this page, or served it last; empty before the first connection. */
 let servingUrl = '';
 /** `slot` is -1 until `locate` has found it. */
@@ -85,7 +88,7 @@ function openRoom(room: string): void {
   const subscription = client.subscribe(channel, { after: 'start' });
   const openedAt = performance.now();
   subscription.on('message', (message) => {
-    const data = message.data as ChatData;
+    const data = chatOf(message.data, message.user);
     view.add(data);
     if (performance.now() - openedAt < HISTORY_LOAD_MS) return;
     halo.flash(rooms.get(room)!.slot);
@@ -95,6 +98,17 @@ function openRoom(room: string): void {
     if (performance.now() - openedAt > HISTORY_LOAD_MS) view.addGap(gap.reason);
   });
   void locate(room);
+}
+
+/** Anyone can publish anything to a room, for example with `halod publish`. */
+function chatOf(data: unknown, user: string | undefined): ChatData {
+  const { nick, text, action } = Object(data) as Record<string, unknown>;
+  const shown = text ?? data;
+  return {
+    nick: typeof nick === 'string' ? nick : user || 'anonymous',
+    text: typeof shown === 'string' ? shown : JSON.stringify(shown),
+    action: action === true,
+  };
 }
 
 async function locate(room: string): Promise<void> {
@@ -112,7 +126,7 @@ function numberOf(id: string): number {
 }
 
 function showCluster(): void {
-  if (!pulse || !cluster) return;
+  if (!pulse) return;
   const { nodes, owners, slots } = cluster;
   const numbers = nodes.map((node) => numberOf(node.id));
   halo.show(owners.map((owner) => (owner < 0 ? 0 : (numbers[owner] ?? 0))));
@@ -122,7 +136,7 @@ function showCluster(): void {
   const live = pulse.nodes.filter(isUp).length;
   byId('node-count').textContent = String(live);
   byId('node-word').textContent = live === 1 ? 'node' : 'nodes';
-  byId('slot-count').textContent = `${slots.toLocaleString('en')} slots · ${cluster.iteration.slice(0, 6)}`;
+  byId('slot-count').textContent = `${slots.toLocaleString('en')} slots`;
   // without the details after the colon
   byId('needed-nodes').textContent = cluster.wanted.load.why.replace(/:.*/, '');
   showStatus(byId('status').dataset['state'] ?? '');
@@ -134,7 +148,7 @@ function showStatus(state: string): void {
   if (node) status.dataset['node'] = colourIndex(node.number);
   byId('status-text').textContent =
     state === 'connected' && servingUrl !== ''
-      ? `this page is on ${node ? `node ${node.number}, ` : ''}${new URL(servingUrl).host}`
+      ? `you are on ${node ? `node ${node.number}` : new URL(servingUrl).host}`
       : state;
 }
 
@@ -160,7 +174,7 @@ async function watchCluster(): Promise<void> {
   for (;;) {
     const answer = await ask<Cluster>('/v1/cluster');
     if (answer) {
-      const hasNewTable = answer.iteration !== cluster?.iteration;
+      const hasNewTable = answer.iteration !== cluster.iteration;
       cluster = answer;
       showCluster();
       if (hasNewTable) for (const room of rooms.keys()) void locate(room);

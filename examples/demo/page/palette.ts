@@ -23,5 +23,5 @@ export function personHue(name: string): number {
 
 export function initials(name: string): string {
   const letters = name.replace(/[^\p{L}\p{N}]/gu, '');
-  return (letters || name).slice(0, 2);
+  return [...(letters || name)].slice(0, 2).join('');
 }

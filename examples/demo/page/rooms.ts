@@ -32,11 +32,9 @@ export class RoomView {
       item.className = 'said event';
       item.textContent = data.text;
     } else {
-      item.append(
-        avatar(data.nick),
-        textElement('b', data.nick),
-        textElement('p', data.action === true ? `${data.nick} ${data.text}` : data.text),
-      );
+      const text = textElement('p', data.text);
+      if (data.action === true) text.prepend(textElement('bdi', data.nick), ' ');
+      item.append(avatar(data.nick), textElement('b', data.nick), text);
     }
     this.#lastNick = data.action === true ? '' : data.nick;
     this.#append(item);

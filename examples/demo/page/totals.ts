@@ -17,8 +17,10 @@ export function showTotals(totals: PulseTotals): void {
   const hasLatency = totals.p50Ms >= 0;
   if (hasLatency) {
     const details = document.createElement('small');
-    details.textContent = ` ms · p99 ${shortMs(totals.p99Ms)} ms`;
-    document.getElementById('latency')!.replaceChildren(shortMs(totals.p50Ms), details);
+    details.textContent = ' ms';
+    const latency = document.getElementById('latency')!;
+    latency.replaceChildren(shortMs(totals.p50Ms), details);
+    latency.title = `from publish to callback; 99th percentile: ${shortMs(totals.p99Ms)} ms`;
   }
 }
 
