@@ -71,8 +71,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   declare protected uid: string;
   readonly #channel: ValueChannel<Message>;
   readonly #servers: Servers;
-  /** Resolves once this server has its id and receives messages; null from then on. What it sends until then waits. */
-  #starting: Promise<void> | null;
+  /** What this server has sent before it has its id and receives messages; null from then on. */
+  #waiting: (() => void)[] | null = [];
   #closing: Promise<void> | null = null;
   /** Settles when the message that this server closes is stored. */
   #farewell: Promise<unknown> = Promise.resolve();
@@ -90,26 +90,30 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
 
   constructor(namespace: object, node: Node, { name = 'socket.io', ...options }: AdapterOptions) {
     super(namespace, options);
-    this.#channel = new ValueChannel(node, `${name}#${this.nsp.name}`);
+    const channel = `${name}#${this.nsp.name}`;
+    this.#channel = new ValueChannel(node, channel);
     const recovery = this.nsp.server.opts?.connectionStateRecovery;
     this.#sessions = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
-    this.#servers = new Servers(node, `${name}#${this.nsp.name}`, {
+    this.#servers = new Servers(node, channel, {
       listed: () => this.#listed.keys(),
       remove: (server) => this.#remove(server),
       greet: () => super.init(),
       onStopped: () => void this.close(),
     });
     const onGap = (): void => this.#onGap();
-    this.#starting = this.#channel
-      .listen((...message) => this.#onMessage(...message), { onGap })
-      // the channel has emitted a warning, and this server can still send
-      .catch(() => undefined)
-      .then(() => {
-        this.uid = this.#servers.idWith(this.uid);
-        this.#starting = null;
-        if (this.#closing === null) this.#servers.start();
-      });
+    // if listening fails, the channel emits a warning, and this server can still send
+    const start = (): void => this.#start();
+    this.#channel.listen((...message) => this.#onMessage(...message), { onGap }).then(start, start);
+  }
+
+  #start(): void {
+    const waiting = this.#waiting;
+    if (waiting === null) return;
+    this.#waiting = null;
+    this.uid = this.#servers.idWith(this.uid);
+    if (this.#closing === null) this.#servers.start();
+    for (const send of waiting) send();
   }
 
   /** The constructor starts the adapter, because Socket.IO only calls this method since version 4.8.2. */
@@ -125,7 +129,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     super.close();
     this.#servers.close();
     await Promise.race([this.#farewell.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
-    if (this.#starting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
+    if (this.#waiting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
   }
 
@@ -200,22 +204,27 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     // Socket.IO closes an empty namespace before its last `disconnect` event, whose listeners may still emit
     const isServer = this.#closing === null;
     try {
-      let message = this.#prepared(given);
-      if (this.#starting !== null) {
+      const message = this.#prepared(given);
+      const waiting = this.#waiting;
+      if (waiting === null) await this.#route(message, isServer);
+      else {
         // a copy, because the app may change its values meanwhile
-        message = unpack(encode(message)) as ClusterMessage;
-        await this.#starting;
+        const copy = unpack(encode(message)) as ClusterMessage;
+        await new Promise((resolve) => waiting.push(() => resolve(this.#route(copy, isServer))));
       }
-      message.uid = isServer ? this.uid : NOT_A_SERVER;
-      if (this.#sessions !== null) await this.#channel.send(message, { keep: mustBeKept(message) });
-      // stored, so that none is lost: events are only sent to servers whose heartbeats arrive
-      else if (isHeartbeatOrClose(message)) await this.#channel.send(message);
-      else this.#channel.sendToNodes(message, this.#nodesFor(given));
       return '';
     } catch (error) {
       if (!isHeartbeatOrClose(given)) this.#channel.warn(`an event cannot be sent to other servers: ${String(error)}`);
       throw error;
     }
+  }
+
+  #route(message: ClusterMessage, isServer: boolean): Promise<void> | void {
+    message.uid = isServer ? this.uid : NOT_A_SERVER;
+    if (this.#sessions !== null) return this.#channel.send(message, { keep: mustBeKept(message) });
+    // stored, so that none is lost: events are only sent to servers whose heartbeats arrive
+    if (isHeartbeatOrClose(message)) return this.#channel.send(message);
+    this.#channel.sendToNodes(message, this.#nodesFor(message));
   }
 
   #prepared(message: ClusterMessage): ClusterMessage {
@@ -330,6 +339,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   #onMessage(message: Message, offset: string, _: number, id: string): void {
+    // the first messages may arrive before `listen` has resolved, and answers to them need the final id
+    this.#start();
     const { uid: sender } = message;
     // without state recovery, the clients of this server already have its own events
     if (sender === this.uid && this.#sessions === null) return;
