@@ -1,0 +1,121 @@
+/**
+ * The tests of the adapters and of the React hooks, with the lowest versions that package.json allows. `npm test` runs them with
+ * the newest.
+ */
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { cp, readFile, rm } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { createRequire } from 'node:module';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import test from 'ava';
+import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
+import { createAdapter } from '../../lib/adapters/socket.io/index.js';
+import { client, untilCounts } from '../adapters/socket-io-servers.js';
+import { ROOT } from '../architecture/sources.js';
+import { testsThatNeed } from '../needs.js';
+import { startCluster, until } from '../node/running.js';
+
+const OLDEST = join(ROOT, 'test/surroundings/oldest');
+/** Adapters use these dependencies of halod too. */
+const DEPENDENCIES = ['msgpackr', 'ws'];
+const testWithOldest = testsThatNeed(
+  existsSync(join(OLDEST, 'node_modules')),
+  'npm ci --prefix test/surroundings/oldest',
+);
+
+const requireOldest = createRequire(join(OLDEST, 'package.json'));
+
+type Versions = Record<string, string>;
+
+async function packageIn(folder: string): Promise<Record<'dependencies' | 'peerDependencies', Versions>> {
+  return JSON.parse(await readFile(join(folder, 'package.json'), 'utf8'));
+}
+
+/** `18.0.0` for `>=18`, and `2.5.5` for `^2.5.5`. */
+function lowestOf(range: string): string {
+  const [major, minor = 0, patch = 0] = range.replace(/^(\^|>=)/, '').split('.');
+  return `${major}.${minor}.${patch}`;
+}
+
+test('the versions under test are the lowest that package.json allows', async (t) => {
+  const [halod, oldest] = await Promise.all([packageIn(ROOT), packageIn(OLDEST)]);
+  const ranges = { ...halod.dependencies, ...halod.peerDependencies };
+  for (const name of [...Object.keys(halod.peerDependencies), ...DEPENDENCIES])
+    t.is(oldest.dependencies[name], lowestOf(ranges[name]!), name);
+});
+
+testWithOldest('the tests of the adapters and of the React hooks pass with the lowest versions', async (t) => {
+  t.timeout(300_000);
+  // from this copy, Node finds the old packages first, and all others further up
+  const copy = join(OLDEST, 'dist');
+  await rm(copy, { recursive: true, force: true });
+  t.teardown(() => rm(copy, { recursive: true, force: true }));
+  for (const path of ['package.json', 'dist/lib', 'dist/test'])
+    await cp(join(ROOT, path), join(copy, path), { recursive: true });
+  t.true(createRequire(join(copy, 'package.json')).resolve('socket.io-adapter').startsWith(OLDEST));
+  const ava = [
+    join(ROOT, 'node_modules/.bin/ava'),
+    '--tap',
+    'dist/test/{adapters,react}/*.test.js',
+    '!**/*.long.test.js',
+  ];
+  const { stdout } = await promisify(execFile)(process.execPath, ava, { cwd: copy, timeout: 280_000 }).catch(
+    (failure: { stdout: string; message: string }) => t.fail(`${failure.message}\n${failure.stdout}`),
+  );
+  for (const file of ['socket-io', 'graphql', 'crossws', 'hocuspocus', 'opentelemetry', 'react'])
+    t.regex(stdout, new RegExp(`^ok .*${file}`, 'm'));
+});
+
+// the other tests need features of Socket.IO 4.6
+testWithOldest('Socket.IO 4.0 sends events and requests to other servers', async (t) => {
+  const { Server } = requireOldest('socket.io-first') as typeof import('socket.io');
+  const [first, second] = await startCluster(t, 2);
+  const http = createServer().listen(0, '127.0.0.1');
+  await once(http, 'listening');
+  const io = new Server(http, { adapter: createAdapter(first!) });
+  t.teardown(() => io.close());
+  const got: unknown[] = [];
+  await client(t, `http://127.0.0.1:${(http.address() as AddressInfo).port}`, got);
+  const other = new Server({ adapter: createAdapter(second!) });
+  other.emit('said', 'text');
+  other.emit('said', Buffer.from('bytes'));
+  await until(() => got.length === 2, 'the events');
+  t.deepEqual(got, ['text', Buffer.from('bytes')]);
+  await untilCounts(other.of('/'), 2);
+  t.is((await other.fetchSockets()).length, 1);
+});
+
+for (const name of ['resumable-stream', 'resumable-stream-newest']) {
+  testWithOldest(`${name} resumes a stream at another server, and does not run a finished one again`, async (t) => {
+    const { createResumableStreamContext } = requireOldest(`${name}/generic`);
+    // as the manual advises, the mark that a stream is done outlasts other history
+    const channels = { '#resumable-stream:rs:sentinel:*': { historyAge: '1d' } };
+    const nodes = await startCluster(t, 2, { historyAgeMs: 1_000, channels });
+    const finished: Promise<unknown>[] = [];
+    const [first, second] = nodes.map((node) =>
+      createResumableStreamContext({
+        waitUntil: (done: Promise<unknown>) => finished.push(done),
+        ...streamStore(node),
+      }),
+    );
+    const source = new TransformStream<string, string>();
+    const writer = source.writable.getWriter();
+    await first.resumableStream('answer', () => source.readable);
+    await writer.write('Hello ');
+    const resumed: ReadableStream<string> = await second.resumableStream('answer', () => t.fail('it runs twice'));
+    await writer.write('world');
+    await writer.close();
+    let text = '';
+    for await (const chunk of resumed) text += chunk;
+    t.is(text, 'Hello world');
+    await Promise.all(finished);
+    await nodes[0]!.publish('other', 1);
+    while ((await nodes[0]!.history('other')).messages.length > 0) await delay(100);
+    t.is(await second.resumableStream('answer', () => t.fail('it runs again')), null);
+  });
+}
