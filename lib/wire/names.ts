@@ -41,7 +41,15 @@ export function checkName(name: unknown, bytesMax: number, code: ErrorCode, what
 /** Whether the text is longer than `bytesMax` as UTF-8, in which each UTF-16 unit takes one to three bytes. */
 export function isLongerThan(text: string, bytesMax: number): boolean {
   if (text.length > bytesMax) return true;
-  return text.length * 3 > bytesMax && new TextEncoder().encode(text).length > bytesMax;
+  if (text.length * 3 <= bytesMax) return false;
+  // counted by hand, because some platforms of the client have no TextEncoder
+  let bytes = 0;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    // each half of a surrogate pair counts as two of the pair's four bytes
+    bytes += unit < 0x80 ? 1 : unit < 0x800 || unit >> 11 === 0x1b ? 2 : 3;
+  }
+  return bytes > bytesMax;
 }
 
 /**
