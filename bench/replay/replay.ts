@@ -2,10 +2,11 @@
  * Publishes chat logs through a cluster of real nodes and checks what its readers get: each file is a channel, and every
  * reader of it must get each line once, unchanged and in the order of the file, whichever node it is connected to.
  */
-import { readFileSync } from 'node:fs';
+
 import { basename } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, connect, publisher } from '../../lib/client/index.js';
+import { readTextFile } from '../../lib/config/text.js';
 import { Checker, missingOf } from '../harness/checker.js';
 import type { Figure } from '../harness/figures.js';
 import { sum } from '../harness/stats.js';
@@ -38,7 +39,7 @@ export async function replay(
   { nodes, readers }: ReplayOptions,
   showProgress: (text: string) => void,
 ): Promise<Figure[]> {
-  const files = paths.map((path) => parseChatLog(readFileSync(path, 'utf8')));
+  const files = await Promise.all(paths.map(async (path) => parseChatLog(await readTextFile(path))));
   const channels = paths.map((path, index) => `log:${index}:${basename(path).replace(/[^\w.-]/g, '')}`);
   const cluster = new TortureCluster({
     network: new LoopbackNetwork(),

@@ -5,13 +5,15 @@ import { UsageError } from './failure.js';
 
 const CHECKS = { channel: checkChannel, id: checkId, user: checkUser } as const;
 
-/** @throws UsageError */
-export function checkArgument(kind: keyof typeof CHECKS, name: string): void {
-  checkEncoding(`the ${kind}`, name);
+/** `flag`: the option that gave the name, if any. @throws UsageError */
+export function checkArgument(kind: keyof typeof CHECKS, name: string, flag = ''): void {
+  checkEncoding(flag || `the ${kind}`, name);
   try {
     CHECKS[kind](name);
   } catch (error) {
-    throw error instanceof HalodError ? new UsageError(error.message, error.code) : error;
+    throw error instanceof HalodError
+      ? new UsageError(flag === '' ? error.message : `${flag}: ${error.message}`, error.code)
+      : error;
   }
 }
 

@@ -43,7 +43,11 @@ export function describeFailure(error: unknown): Failure {
   if (error instanceof UsageError)
     return { exitCode: EXIT.usage, code: error.code, message: error.message, retry: false };
   if (error instanceof CommandError || error instanceof HalodError) {
-    return { exitCode: EXIT.failed, code: error.code, message: error.message, retry: error.retry };
+    const lacksKey = error.code === 'unauthorized' && /API key(?: or a token is missing)?$/.test(error.message);
+    const message = lacksKey
+      ? `${error.message}; give it with --api-key, --api-key-file or HALOD_API_KEY`
+      : error.message;
+    return { exitCode: EXIT.failed, code: error.code, message, retry: error.retry };
   }
   if (!(error instanceof Error))
     return { exitCode: EXIT.failed, code: 'internal', message: String(error), retry: false };

@@ -11,7 +11,7 @@ import { formatBytes, formatDuration } from '../config/values.js';
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
-import { printJson, reportFailure } from './output.js';
+import { escapedLines, printJson, reportFailure } from './output.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
@@ -30,6 +30,7 @@ const program = new Command('halod')
   .helpCommand(false)
   .configureHelp({ showGlobalOptions: false })
   .showHelpAfterError('(see halod --help)')
+  .configureOutput({ outputError: (text, write) => write(escapedLines(text)) })
   .exitOverride()
   .addHelpText(
     'after',
@@ -237,6 +238,7 @@ program
   .addOption(
     new Option('--token-issuer <NAME>', "the nodes' --token-issuer, if they have one").env('HALOD_TOKEN_ISSUER'),
   )
+  .hook('preAction', prepare)
   .option('--expires <TIME>', 'how long the token is valid: 90s, 15m, 12h', '1h')
   .option('--sub <PATTERN>', 'a channel it may subscribe to, where * matches anything; repeatable', collect, [])
   .option('--pub <PATTERN>', 'a channel it may publish to; repeatable', collect, [])
@@ -273,14 +275,19 @@ function withCommonOptions(command: Command): Command {
     .addOption(new Option('--node <URL>', 'any node of the cluster').env('HALOD_NODE').default('http://127.0.0.1:7400'))
     .addOption(new Option('--api-key <K>', "the nodes' --api-key, if they have one").env('HALOD_API_KEY'))
     .addOption(new Option('--api-key-file <FILE>', 'a file that contains it').env('HALOD_API_KEY_FILE'))
-    .hook('preAction', async (_, subcommand) => {
-      const { apiKey, apiKeyFile } = subcommand.opts<{ apiKey?: string; apiKeyFile?: string }>();
-      if (apiKey !== undefined || apiKeyFile === undefined) return;
-      const { readSecretFile } = await import('./secret-file.js');
-      subcommand.setOptionValue('apiKey', await readSecretFile('--api-key-file', apiKeyFile));
-    })
+    .addOption(
+      new Option('--tls-ca <FILE>', "also trust this authority, which signed the nodes' certificates").env(
+        'HALOD_TLS_CA',
+      ),
+    )
+    .hook('preAction', prepare)
     .addOption(new Option('--token <JWT>', 'the token of a client, if the nodes need one').env('HALOD_TOKEN'))
     .option('--json', 'print one JSON object per line');
+}
+
+async function prepare(command: Command): Promise<void> {
+  const { prepareOptions } = await import('./prepare.js');
+  await prepareOptions(command);
 }
 
 function addNodeOption(command: Command, spec: OptionSpec): void {

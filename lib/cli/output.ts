@@ -29,7 +29,7 @@ export function printLine(text = ''): void {
 }
 
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value)}\n`);
+  process.stdout.write(`${escaped(JSON.stringify(value))}\n`);
 }
 
 /** Prints a line for people on stderr, because stdout is for the result. */
@@ -41,7 +41,10 @@ export function note(text: string): void {
 export function reportFailure(error: unknown, json: boolean): number {
   const { exitCode, code, message, retry, stack } = describeFailure(error);
   if (json) printJson({ error: { code, message, retry } });
-  else note(`${colour('red', 'error', process.stderr)} ${message} ${colour('dim', `(${code})`, process.stderr)}`);
+  else
+    note(
+      `${colour('red', 'error', process.stderr)} ${escapedLines(message)} ${colour('dim', `(${code})`, process.stderr)}`,
+    );
   if (stack && process.env['DEBUG']) note(stack);
   return exitCode;
 }
@@ -52,6 +55,15 @@ export function escaped(text: string): string {
     /\p{Cc}|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** For a command that the user may paste into a shell. */
+export function shellWord(text: string): string {
+  return /^[\w.:/@-]+$/.test(text) ? text : `'${escaped(text).replaceAll("'", "'\\''")}'`;
+}
+
+export function escapedLines(text: string): string {
+  return text.split('\n').map(escaped).join('\n');
 }
 
 export interface TableColumn {

@@ -1,11 +1,14 @@
 /** `halod publish`: publishes one message, or each line of standard input as a message, and waits until all are stored. */
 
 import { randomUUID } from 'node:crypto';
-import { createInterface } from 'node:readline';
-import { checkArgument } from './arguments.js';
+import { LineDecoder } from '../config/text.js';
+import { HalodError } from '../wire/errors.js';
+import { LIMITS } from '../wire/limits.js';
+import { checkSize } from '../wire/payload.js';
+import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import type { CommonOptions } from './main.js';
-import { colour, formatCount, printJson, printLine } from './output.js';
+import { colour, escaped, formatCount, printJson, printLine } from './output.js';
 import { call } from './request.js';
 
 export interface StoredMessage {
@@ -21,37 +24,45 @@ type Outcome =
 
 type PublishOptions = CommonOptions & { readonly id?: string; readonly text?: true; readonly end?: true };
 
-/** One message in the body of the request. */
-interface Outgoing {
-  readonly channel: string;
-  readonly data: unknown;
-  readonly id: string;
-  readonly end?: true;
-}
-
 const TRIES_MAX = 5;
-/** How many lines of standard input share a request. */
-const LINES_PER_BATCH = 200;
+/** Lines of standard input that share a request. So few characters cannot exceed a node's limits for bytes or values. */
+const BATCH_LINES_MAX = 200;
+const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
 export async function runPublish(channel: string, data: string, options: PublishOptions): Promise<number> {
   checkArgument('channel', channel);
-  if (options.id !== undefined) checkArgument('id', options.id);
+  if (options.id !== undefined) checkArgument('id', options.id, '--id');
   if (data === '-') return publishLines(channel, options);
-  const message = { channel, data: readData(data, options), id: options.id ?? randomUUID() };
-  const published = await publishWithRetries(options.end ? { ...message, end: true } : message, options);
+  checkEncoding('the data', data);
+  const published = await postWithRetries<StoredMessage>(messageOf(channel, data, options), options);
   if (options.json) printJson(published);
   else
     printLine(
-      `${colour('green', 'stored')} on ${formatCount(published.copies)} ${published.copies === 1 ? 'node' : 'nodes'}, id ${published.id}, position ${published.position}`,
+      `${colour('green', 'stored')} on ${formatCount(published.copies)} ${published.copies === 1 ? 'node' : 'nodes'}, id ${escaped(published.id)}, position ${published.position}`,
     );
   return EXIT.done;
 }
 
-/** Retries with the same id, so a lost answer causes no second message. An unreachable address may be wrong: no retry. */
-async function publishWithRetries(message: Outgoing, options: PublishOptions): Promise<StoredMessage> {
+/** A message as JSON. Data that is JSON is passed on as text, so that its numbers keep all their digits. */
+export function messageOf(channel: string, data: string, options: Pick<PublishOptions, 'id' | 'text' | 'end'>): string {
+  const fields = JSON.stringify({ channel, id: options.id ?? randomUUID(), end: options.end });
+  return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
+}
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Retries with the same ids, so a lost answer causes no second message. An unreachable address may be wrong: no retry. */
+async function postWithRetries<T>(body: string, options: PublishOptions): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
-      return await call<StoredMessage>(options, '/v1/publish', message);
+      return await call<T>(options, '/v1/publish', body);
     } catch (error) {
       if (!(error instanceof CommandError) || !error.retry || error.code === 'unreachable' || tries === TRIES_MAX)
         throw error;
@@ -62,48 +73,79 @@ async function publishWithRetries(message: Outgoing, options: PublishOptions): P
 
 async function publishLines(channel: string, options: PublishOptions): Promise<number> {
   if (options.id !== undefined) throw new UsageError('--id is for one message and cannot be used with standard input');
+  const dataOptions = options.text ? { text: options.text } : {};
   let stored = 0;
   let refused = 0;
-  const flush = async (lines: readonly string[]): Promise<void> => {
-    const messages = lines.map((line) => ({ channel, data: readData(line, options), id: randomUUID() }));
-    const { results } = await call<{ results: Outcome[] }>(options, '/v1/publish', { messages });
-    for (const [i, result] of results.entries()) {
-      const outcome = 'error' in result && result.error.retry ? await retry(messages[i]!, options) : result;
-      if ('error' in outcome) refused++;
-      else stored++;
-      if (options.json) printJson(outcome);
-      else if ('error' in outcome)
-        printLine(`${colour('red', 'refused')} ${outcome.error.message} (${outcome.error.code})`);
+  for await (const lines of linesOfInput()) {
+    for (const batch of inBatches(lines.map((line) => messageOf(channel, line, dataOptions)))) {
+      for (const outcome of await publishBatch(batch, options)) {
+        if ('error' in outcome) refused++;
+        else stored++;
+        if (options.json) printJson(outcome);
+        else if ('error' in outcome)
+          printLine(
+            `${colour('red', 'refused')} line ${stored + refused}: ${escaped(outcome.error.message)} (${outcome.error.code})`,
+          );
+      }
     }
-  };
-  let lines: string[] = [];
-  for await (const line of createInterface({ input: process.stdin })) {
-    if (lines.push(line) < LINES_PER_BATCH) continue;
-    await flush(lines);
-    lines = [];
   }
-  if (lines.length > 0) await flush(lines);
-  if (options.end) await publishWithRetries({ channel, data: null, id: randomUUID(), end: true }, options);
+  if (options.end) await postWithRetries(messageOf(channel, 'null', { end: true }), options);
   if (!options.json)
     printLine(`${formatCount(stored)} stored${refused > 0 ? `, ${formatCount(refused)} refused` : ''}`);
   return refused > 0 ? EXIT.failed : EXIT.done;
 }
 
-async function retry(message: Outgoing, options: PublishOptions): Promise<Outcome> {
+/** Yields the lines that have arrived, without waiting for more. @throws CommandError after the lines before an invalid one */
+async function* linesOfInput(): AsyncGenerator<string[]> {
+  const decoder = new LineDecoder();
+  const lines: string[] = [];
   try {
-    return await publishWithRetries(message, options);
+    for await (const chunk of process.stdin) {
+      for (const line of decoder.push(chunk)) lines.push(line);
+      yield lines.splice(0);
+    }
+    yield [decoder.end()].filter((last) => last !== '');
   } catch (error) {
-    if (!(error instanceof CommandError)) throw error;
-    return { error: { code: error.code, message: error.message, retry: error.retry } };
+    yield lines;
+    throw new CommandError(
+      'bad-input',
+      `standard input: ${(error as Error).message}; only the lines before it were sent`,
+    );
   }
 }
 
-export function readData(text: string, options: Pick<PublishOptions, 'text'>): unknown {
-  if (options.text) return text;
+function* inBatches(messages: readonly string[]): Generator<string[]> {
+  let batch: string[] = [];
+  let characters = 0;
+  for (const message of messages) {
+    if (batch.length === BATCH_LINES_MAX || (batch.length > 0 && characters + message.length > BATCH_CHARACTERS_MAX)) {
+      yield batch;
+      [batch, characters] = [[], 0];
+    }
+    batch.push(message);
+    characters += message.length;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+async function publishBatch(messages: readonly string[], options: PublishOptions): Promise<Outcome[]> {
+  // a line that is too large for a request is alone in its batch, and must not keep the later ones from being sent
+  if (messages[0]!.length > BATCH_CHARACTERS_MAX) return [await publishAlone(messages[0]!, options)];
+  const { results } = await postWithRetries<{ results: Outcome[] }>(`{"messages":[${messages.join()}]}`, options);
+  for (const [i, result] of results.entries()) {
+    if ('error' in result && result.error.retry) results[i] = await publishAlone(messages[i]!, options);
+  }
+  return results;
+}
+
+async function publishAlone(message: string, options: PublishOptions): Promise<Outcome> {
   try {
-    return JSON.parse(text);
-  } catch {
-    return text;
+    // a node closes the connection while such a body is still being sent, so its answer might not arrive
+    checkSize(message, 'the line', LIMITS.clientFrameBytesMax);
+    return await postWithRetries<StoredMessage>(message, options);
+  } catch (error) {
+    if (!(error instanceof CommandError || error instanceof HalodError)) throw error;
+    return { error: { code: error.code, message: error.message, retry: error.retry } };
   }
 }
 

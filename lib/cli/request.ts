@@ -64,6 +64,7 @@ export function pathOf(name: 'history' | 'locate', channel: string, id?: string)
   return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
 }
 
+/** `body`: a value, or a string of JSON, which is sent as it is. */
 export async function call<T>(
   target: NodeTarget,
   path: string,
@@ -82,7 +83,7 @@ export async function call<T>(
       method,
       headers,
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      ...(body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) }),
     });
     text = await response.text();
   } catch (error) {
@@ -128,6 +129,12 @@ export function getCluster(target: NodeTarget): Promise<ClusterAnswer> {
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { cause } = error;
+  if (
+    cause instanceof Error &&
+    /SELF_SIGNED|UNABLE_TO_(?:VERIFY_LEAF|GET_ISSUER)/.test((cause as { code?: string }).code ?? '')
+  ) {
+    return `${cause.message}; name the authority that signed it with --tls-ca`;
+  }
   if (cause instanceof AggregateError && cause.errors[0] instanceof Error) return cause.errors[0].message;
   return cause instanceof Error ? cause.message || (cause as { code?: string }).code || error.message : error.message;
 }

@@ -33,7 +33,7 @@ export function runRevoke(options: RevokeOptions): Promise<number> {
   if (id === undefined && user === undefined && before === undefined) {
     throw new UsageError('say which tokens to revoke: --id, --user or --before');
   }
-  checkArgument('user', user ?? '');
+  checkArgument('user', user ?? '', '--user');
   checkEncoding('--id', id ?? '');
   const time = before === undefined ? undefined : readBefore(before);
   const body = {

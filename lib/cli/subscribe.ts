@@ -2,10 +2,12 @@
 
 import { connect } from '../client/index.js';
 import { isStartWord } from '../wire/after.js';
+import { encodeBase64 } from '../wire/base64.js';
 import { HalodError } from '../wire/errors.js';
 import { parsePosition } from '../wire/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
+import { exactJson, exactText, keepLongNumbers } from './long-numbers.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, note, printJson, printLine } from './output.js';
 import { nodeUrl } from './request.js';
@@ -31,14 +33,15 @@ interface PrintedMessage {
 
 export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<number> {
   for (const channel of channels) checkArgument('channel', channel);
-  checkArgument('user', options.user ?? '');
+  checkArgument('user', options.user ?? '', '--user');
   checkAfter(options.after);
+  keepLongNumbers();
   const client = connect([nodeUrl(options.node)], credentials(options));
   let messagesLeft = options.count ?? Number.POSITIVE_INFINITY;
   const ended = new Promise<number>((resolve, reject) => {
     const show = (message: PrintedMessage): void => {
       if (messagesLeft === 0) return;
-      if (options.json) printJson(printedFieldsOf(message));
+      if (options.json) printLine(escaped(exactJson(printedFieldsOf(message))));
       else
         printLine(
           `${colour('dim', clock(message.time))} ${channels.length > 1 || message.channel.startsWith('@') ? `${colour('cyan', escaped(message.channel))} ` : ''}${escaped(textOf(message.data))}`,
@@ -95,12 +98,14 @@ function credentials({ token, user, apiKey }: SubscribeOptions) {
   return { ...(apiKey && { apiKey }), ...(token && { token }), ...(user && { user }) };
 }
 
-function printedFieldsOf({ id, channel, data, position, time }: PrintedMessage): PrintedMessage {
+function printedFieldsOf({ id, channel, data, position, time }: PrintedMessage): object {
+  if (data instanceof Uint8Array) return { id, channel, data: encodeBase64(data), encoding: 'base64', position, time };
   return { id, channel, data, position, time };
 }
 
 function textOf(data: unknown): string {
-  return typeof data === 'string' ? data : JSON.stringify(data);
+  if (data instanceof Uint8Array) return `base64:${encodeBase64(data)}`;
+  return exactText(data);
 }
 
 function clock(time: number): string {

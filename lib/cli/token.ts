@@ -1,12 +1,12 @@
 /** `halod token`: creates a JWT (HS256) for nodes with the same --token-secret. */
 import { decodeJwt } from 'jose';
 import { DEFAULTS } from '../config/options.js';
+import { readSecretsFile } from '../config/typed.js';
 import { createToken } from '../node/auth/create-token.js';
 import { checkArgument } from './arguments.js';
 import { readDurationMs } from './duration.js';
 import { EXIT, UsageError } from './failure.js';
 import { note, printJson, printLine } from './output.js';
-import { readSecretFile } from './secret-file.js';
 
 interface TokenOptions {
   readonly user: string;
@@ -26,7 +26,7 @@ interface TokenOptions {
 export async function runToken(options: TokenOptions): Promise<number> {
   const { user } = options;
   if (user === '') throw new UsageError('--user must not be empty');
-  checkArgument('user', user);
+  checkArgument('user', user, '--user');
   const secret = await readSecret(options);
   const validMs = readDurationMs('--expires', options.expires);
   if (validMs > DEFAULTS.tokenLifetimeMs) {
@@ -54,5 +54,5 @@ async function readSecret(options: TokenOptions): Promise<string> {
   if (options.tokenSecret) return options.tokenSecret;
   if (!options.tokenSecretFile)
     throw new UsageError('--token-secret or --token-secret-file is missing; use the same secret as the nodes');
-  return readSecretFile('--token-secret-file', options.tokenSecretFile);
+  return (await readSecretsFile(options.tokenSecretFile, '--token-secret-file'))[0]!;
 }

@@ -4,12 +4,12 @@
  */
 
 import { type Client, connect } from '../client/index.js';
-import { checkArgument } from './arguments.js';
+import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
 import type { LocateAnswer } from './locate.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, formatTable, note, printJson, printLine } from './output.js';
-import { readData, type StoredMessage } from './publish.js';
+import { messageOf, type StoredMessage } from './publish.js';
 import { call, getCluster, nodeUrl, pathOf } from './request.js';
 import { isLive } from './status.js';
 
@@ -27,6 +27,7 @@ interface Reader {
 
 export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<number> {
   checkArgument('channel', channel);
+  checkEncoding('the data', data ?? '');
   const location = await call<LocateAnswer>(options, pathOf('locate', channel));
   let onArrival = (_id: string): void => {};
   const readers = await openReaders(location, options, (id) => onArrival(id));
@@ -37,9 +38,7 @@ export async function runTrace(channel: string, data: string | undefined, option
     if (data === undefined) note(`waiting for the next message of ${escaped(channel)}`);
     const startedAt = performance.now();
     const published =
-      data === undefined
-        ? null
-        : await call<StoredMessage>(options, '/v1/publish', { channel, data: readData(data, {}) });
+      data === undefined ? null : await call<StoredMessage>(options, '/v1/publish', messageOf(channel, data, {}));
     const storedAt = performance.now();
     const id = published?.id ?? (await firstArrivedId);
     await untilAllArrived(readers, id, (check) => {

@@ -12,6 +12,8 @@ export interface ChannelOptions {
   readonly historyBytes?: number | string;
   /** Seconds, or text such as `1h`. */
   readonly historyAge?: number | string;
+  /** Instead of `historyAge`, as in the options of the node. */
+  readonly historyAgeMs?: number;
   /** Whether clients may ask who reads the channel. The default is true. */
   readonly presence?: boolean;
 }
@@ -33,6 +35,7 @@ const KINDS: Readonly<Record<string, OptionKind>> = {
   history: integer(0, 1_000_000),
   historyBytes: { type: 'bytes', min: KiB, max: 1_024 * MiB },
   historyAge: duration(SECOND, 365 * DAY),
+  historyAgeMs: integer(SECOND, 365 * DAY),
   presence: flag,
 };
 
@@ -52,7 +55,9 @@ export function readChannelPatterns(patterns: ChannelPatterns, source = 'channel
       const kind = Object.hasOwn(KINDS, key) ? KINDS[key] : undefined;
       if (kind === undefined)
         throw new OptionError(source, `${where}: unknown option ${name}${suggestion(name, Object.keys(KINDS))}`);
-      parsed[key] = readValue({ kind }, value, `${where}, ${name}`);
+      const field = key === 'historyAgeMs' ? 'historyAge' : key;
+      if (field in parsed) throw new OptionError(source, `${where}: ${field} is given twice`);
+      parsed[field] = readValue({ kind }, value, `${where}, ${name}`);
     }
     return { pattern, ...parsed };
   });

@@ -40,6 +40,7 @@ export function completeOptions(given: GivenOptions, appIdentifiesClients = fals
   }
   // `acks` must not exceed `copies`, so lower its default if there are fewer copies
   if (given.acks === undefined) complete['acks'] = Math.min(DEFAULTS.acks, complete['copies'] as number);
+  if (complete['advertise'] !== '') complete['advertise'] = readAdvertise(complete['advertise'] as string);
   const options = complete as unknown as NodeOptions;
   checkCombinations(options, appIdentifiesClients);
   return options;
@@ -92,7 +93,6 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   }
   if (options.cluster === '') throw new OptionError('cluster', 'cluster: the name must not be empty');
   if (options.host === '') throw new OptionError('host', 'host: the address must not be empty');
-  if (options.advertise !== '') checkUrl('advertise', options.advertise);
   for (const seed of options.seeds) checkSeed(seed);
   for (const origin of options.origins) checkOrigin(origin);
   checkNetworks(options.trustProxy);
@@ -194,15 +194,13 @@ function checkNetworks(networks: readonly string[]): void {
   }
 }
 
-function checkUrl(name: string, text: string): void {
-  const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (
-    !url ||
-    (url.protocol !== 'http:' && url.protocol !== 'https:') ||
-    url.search !== '' ||
-    url.hash !== '' ||
-    url.username !== ''
-  ) {
-    throw new OptionError(name, `${name}: "${text}" is not a URL such as http://10.0.0.5:7400`);
+/** The URL goes into headers and to other nodes, so one with spaces or characters beyond ASCII is written in its standard form. */
+function readAdvertise(text: string): string {
+  const url = isHttp(text) ? new URL(text) : undefined;
+  if (url === undefined || /[?#]/.test(text) || url.username !== '' || url.password !== '') {
+    throw new OptionError('advertise', `advertise: "${text}" is not a URL such as http://10.0.0.5:7400`);
   }
+  const written = /^https?:\/\/[\w.:/[\]%~-]+$/.test(text) ? text : url.href;
+  if (written.length <= LIMITS.urlBytesMax) return written;
+  throw new OptionError('advertise', `advertise: the URL must have at most ${LIMITS.urlBytesMax} characters`);
 }

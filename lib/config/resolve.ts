@@ -2,11 +2,13 @@
  * Reads options from flags, the environment and the config file. A flag wins over the environment, the environment over the
  * file, and the file over the default. An unknown name is an error that suggests the nearest one.
  */
-import { readFile } from 'node:fs/promises';
+
 import { suggestion } from '../wire/nearest.js';
 import { completeOptions } from './complete.js';
 import type { OptionSpec } from './kinds.js';
 import { environmentName, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
+import { parseJsonText, readTextFile } from './text.js';
+import { readSecretsFile, readTyped } from './typed.js';
 import { readValue } from './values.js';
 
 /** Read by the command, not the node: `--json` makes it print JSON. */
@@ -58,10 +60,10 @@ export async function readEnvironment(environment: OptionSources['environment'])
 async function sourcesOf({ flags, environment, configFile }: OptionSources): Promise<Source[]> {
   checkEnvironment(environment);
   const sources: Source[] = [
-    { get: (name) => flags.get(name), label: (name) => `--${name}` },
+    { get: (name) => flagValue(flags, name), label: (name) => `--${name}` },
     { get: (name) => environmentValue(environment, name), label: environmentName },
   ];
-  const path = configFile ?? environment['HALOD_CONFIG'];
+  const path = configFile ?? readTyped(environment['HALOD_CONFIG'] ?? '', 'HALOD_CONFIG');
   if (path) {
     const entries = await readConfigFile(path);
     sources.push({ get: (name) => entries.get(name), label: (name) => `${name} in ${path}` });
@@ -87,29 +89,22 @@ async function firstValue(spec: OptionSpec, sources: readonly Source[]): Promise
       throw new OptionError(label, `${label}: given twice, by value and by file`);
     }
     if (value !== undefined) return readValue(spec, value, source.label(spec.name));
-    if (file !== undefined) return readSecretsFile(spec, file, source.label(`${spec.name}-file`));
+    if (file === undefined) continue;
+    const label = source.label(`${spec.name}-file`);
+    if (typeof file !== 'string' || file === '')
+      throw new OptionError(label, `${label}: the name of a file is missing`);
+    return readValue(spec, await readSecretsFile(file, label), label);
   }
   return undefined;
 }
 
-/** The file has one secret per line. */
-async function readSecretsFile(spec: OptionSpec, file: unknown, label: string): Promise<unknown> {
-  if (typeof file !== 'string' || file === '') throw new OptionError(label, `${label}: the name of a file is missing`);
-  let text: string;
-  try {
-    text = await readFile(file, 'utf8');
-  } catch (error) {
-    throw new OptionError(label, `${label}: ${(error as Error).message}`);
-  }
-  const secrets = text.split(/\r?\n/).filter((line) => line !== '');
-  if (secrets.length === 0) throw new OptionError(label, `${label}: ${file} is empty`);
-  return readValue(spec, secrets, label);
-}
-
 async function readConfigFile(path: string): Promise<Map<string, unknown>> {
+  const text = await readTextFile(path).catch((error: Error) => {
+    throw new OptionError('--config', `--config: ${error.message}`);
+  });
   let parsed: unknown;
   try {
-    parsed = JSON.parse(await readFile(path, 'utf8'));
+    parsed = parseJsonText(text);
   } catch (error) {
     throw new OptionError('--config', `--config: ${path}: ${(error as Error).message}`);
   }
@@ -137,9 +132,20 @@ function isFromKubernetes(name: string, value: string | undefined): boolean {
   return KUBERNETES_VARIABLE.test(name) || (name.endsWith('_PORT') && KUBERNETES_ADDRESS.test(value ?? ''));
 }
 
+/** A list may be given by repeating its flag, with commas as in the environment, or both. */
+function flagValue(flags: OptionSources['flags'], name: string): unknown {
+  const read = (typed: unknown): unknown => (typeof typed === 'string' ? readTyped(typed, `--${name}`) : typed);
+  const value = flags.get(name);
+  if (!Array.isArray(value)) return read(value);
+  const isList = OPTIONS.some((spec) => spec.name === name && spec.kind.type === 'list');
+  return isList ? value.map(read).join() : value.map(read);
+}
+
 function environmentValue(environment: Readonly<Record<string, string | undefined>>, name: string): string | undefined {
   const variable = environmentName(name);
-  const value = environment[variable];
+  const typed = environment[variable];
+  if (typed === undefined) return undefined;
+  const value = readTyped(typed, variable);
   // Shells and compose files write an empty variable for "not set". For a secret it is an error, because ignoring it would
   // leave the node open.
   const isSecret = OPTIONS.some(
@@ -151,7 +157,7 @@ function environmentValue(environment: Readonly<Record<string, string | undefine
 function readJsonFlag(sources: readonly Source[]): boolean {
   for (const source of sources) {
     const value = source.get('json');
-    if (value !== undefined) return value === true || value === 'true' || value === '1';
+    if (value !== undefined) return readValue({ kind: { type: 'flag' } }, value, source.label('json')) as boolean;
   }
   return false;
 }

@@ -40,7 +40,7 @@ export const SECURITY_OPTIONS: readonly OptionSpec[] = [
     kind: { type: 'list', itemsMax: 16 },
     default: [],
     group: 'security',
-    help: 'tokens must name this audience (aud); required with --token-jwks; repeatable, and a token needs only one of them',
+    help: 'tokens must name this audience in aud or, without aud, in azp or client_id; * accepts any; required with --token-jwks; repeatable',
   }),
   option('tokenIssuer', {
     name: 'token-issuer',

@@ -1,34 +1,35 @@
 /**
  * Reads the values of options from text (flags, environment), JSON or `createNode`. An invalid value is an error that says
- * what is valid; nothing is rounded or guessed.
+ * what is valid; nothing is guessed.
  */
 import { LIMITS } from '../wire/limits.js';
 import type { OptionKind, OptionSpec } from './kinds.js';
 import { OptionError } from './options.js';
 
-/** `kb` is 1,000 as in SI; `k` alone means `kib`. */
-const BYTE_UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  k: 1_024,
-  kb: 1_000,
-  kib: 1_024,
-  m: 1_024 ** 2,
-  mb: 1_000_000,
-  mib: 1_024 ** 2,
-  g: 1_024 ** 3,
-  gb: 1_000_000_000,
-  gib: 1_024 ** 3,
-};
+/** The factor of each unit, by its spellings. */
+function unitsOf(factors: Readonly<Record<string, number>>): ReadonlyMap<string, number> {
+  return new Map(Object.entries(factors).flatMap(([names, factor]) => names.split('|').map((name) => [name, factor])));
+}
 
-const TIME_UNITS_MS: Readonly<Record<string, number>> = {
-  ms: 1,
-  '': 1_000,
-  s: 1_000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
+/** `kb` is 1,000 as in SI; `k` alone means `kib`. */
+const BYTE_UNITS = unitsOf({
+  '|b|byte|bytes': 1,
+  'k|ki|kib': 1_024,
+  kb: 1_000,
+  'm|mi|mib': 1_024 ** 2,
+  mb: 1_000_000,
+  'g|gi|gib': 1_024 ** 3,
+  gb: 1_000_000_000,
+});
+
+const TIME_UNITS_MS = unitsOf({
+  'ms|msec|millisecond|milliseconds': 1,
+  '|s|sec|secs|second|seconds': 1_000,
+  'm|min|mins|minute|minutes': 60_000,
+  'h|hr|hrs|hour|hours': 3_600_000,
+  'd|day|days': 86_400_000,
+  'w|week|weeks': 604_800_000,
+});
 
 const CONTROL_CHARACTER = /\p{Cc}/u;
 
@@ -56,17 +57,22 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return n !== undefined && n >= kind.min && n <= kind.max ? n : fail(describeKind(kind));
     }
     case 'duration': {
-      const ms = readQuantity(raw, TIME_UNITS_MS);
+      if (typeof raw === 'string' && /\d\s*M(?![a-zA-Z])/.test(raw))
+        return fail('clear: write 1m for a minute, or 30d for a month');
+      const ms = readDuration(raw);
       return ms !== undefined && ms >= kind.minMs && ms <= kind.maxMs ? ms : fail(describeKind(kind));
     }
     case 'choice':
-      return typeof raw === 'string' && kind.choices.includes(raw) ? raw : fail(describeKind(kind));
+      return (
+        kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ??
+        fail(describeKind(kind))
+      );
     case 'text':
       return typeof raw === 'string' && Buffer.byteLength(raw) <= kind.bytesMax && !CONTROL_CHARACTER.test(raw)
         ? raw
         : fail(describeKind(kind));
     case 'list': {
-      const items = typeof raw === 'string' ? raw.split(',') : raw;
+      const items = typeof raw === 'string' ? splitList(raw) : raw;
       if (!Array.isArray(items) || items.length > kind.itemsMax) return fail(describeKind(kind));
       const texts = items.map((item) => (typeof item === 'string' ? item.trim() : ''));
       return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : fail(describeKind(kind));
@@ -83,6 +89,12 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return items.every(isValidSecret) ? items : fail(describeKind(kind));
     }
   }
+}
+
+/** Empty items, as after a last comma, are dropped. If there are no others, the text stays and is refused. */
+function splitList(text: string): string[] {
+  const items = text.split(/[,\n]/).filter((item) => item.trim() !== '');
+  return items.length === 0 ? [''] : items;
 }
 
 /** undefined if `json` is invalid. */
@@ -114,7 +126,7 @@ export function describeKind(kind: OptionKind): string {
     case 'text':
       return `a text of at most ${kind.bytesMax} bytes without control characters`;
     case 'list':
-      return `a list of at most ${kind.itemsMax} texts`;
+      return `a list of at most ${kind.itemsMax} texts, none of them empty`;
     case 'channels':
       return 'an object of patterns, such as {"typing:*": {"history": 0}}';
     case 'secrets':
@@ -147,9 +159,9 @@ export function formatDuration(ms: number): string {
 
 function readFlag(raw: unknown): boolean | undefined {
   if (typeof raw === 'boolean') return raw;
-  if (raw === 'true' || raw === '1' || raw === 'yes' || raw === 'on') return true;
-  if (raw === 'false' || raw === '0' || raw === 'no' || raw === 'off') return false;
-  return undefined;
+  if (typeof raw !== 'string') return undefined;
+  if (/^(?:true|1|yes|on)$/i.test(raw)) return true;
+  return /^(?:false|0|no|off)$/i.test(raw) ? false : undefined;
 }
 
 function readNumber(raw: unknown): number | undefined {
@@ -158,10 +170,18 @@ function readNumber(raw: unknown): number | undefined {
 }
 
 /** Reads `30s` or `1.5 MiB`. The unit `''` applies to numbers and to text without a unit. */
-function readQuantity(raw: unknown, units: Readonly<Record<string, number>>): number | undefined {
-  const match = /^(\d{1,12}(?:\.\d{1,3})?) ?([a-z]*)$/i.exec(String(raw));
+function readQuantity(raw: unknown, units: ReadonlyMap<string, number>): number | undefined {
+  const match = /^(\d{1,12}(?:\.\d{1,3})?)\s*([a-z]*)$/i.exec(String(raw).trim());
   if (!match || (typeof raw !== 'number' && typeof raw !== 'string')) return undefined;
-  const factor = units[match[2]!.toLowerCase()];
-  const value = factor === undefined ? Number.NaN : Number(match[1]) * factor;
+  const factor = units.get(match[2]!.toLowerCase()) ?? Number.NaN;
+  // a fraction of the smallest unit, such as 1.024 bytes, is more likely a separator of thousands
+  const value = factor === 1 ? Number(match[1]) : Math.round(Number(match[1]) * factor);
   return Number.isSafeInteger(value) ? value : undefined;
+}
+
+/** Also reads sums such as `1h30m`, in which each part has a unit. */
+function readDuration(raw: unknown): number | undefined {
+  const parts = typeof raw === 'string' && /[a-z]\s*$/i.test(raw) ? raw.split(/(?<=[a-z])\s*(?=\d)/i) : [raw];
+  const sum = parts.reduce<number>((ms, part) => ms + (readQuantity(part, TIME_UNITS_MS) ?? Number.NaN), 0);
+  return Number.isNaN(sum) ? undefined : sum;
 }

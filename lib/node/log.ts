@@ -27,7 +27,7 @@ export function createLog(nodeId: string, onAlarm: (text: string) => void): Log 
       const prefix = ALARM_PREFIXES[topic];
       current = {
         isOn: () => prefix !== undefined || write.enabled,
-        write: prefix === undefined ? (line) => write(`${label} ${line}`) : (line) => onAlarm(prefix + line),
+        write: prefix === undefined ? (line) => write('%s', `${label} ${line}`) : (line) => onAlarm(prefix + line),
         second: 0,
         lines: 0,
       };
@@ -53,5 +53,8 @@ interface Topic {
 }
 
 export function escapeControls(text: string): string {
-  return text.replace(/\p{Cc}/gu, (char) => `\\u${char.codePointAt(0)!.toString(16).padStart(4, '0')}`);
+  return text.replace(
+    /\p{Cc}|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
+    (char) => `\\u${char.codePointAt(0)!.toString(16).padStart(4, '0')}`,
+  );
 }

@@ -118,6 +118,11 @@ export function elementStarts(text: string, at: number): number[] {
   return starts;
 }
 
+/** Replaces each string and each number in the text, as it is written there. */
+export function replaceTokens(text: string, replace: (token: string) => string): string {
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, replace);
+}
+
 export function skipSpace(text: string, at: number): number {
   let i = at;
   for (;;) {

@@ -2,14 +2,15 @@
  * Converts values between MessagePack and JSON, in which nodes keep data. Integers stay integers with all their digits, up to
  * the 64 bits of MessagePack, and strings are valid UTF-8, without which strict decoders refuse the whole frame.
  */
+
 import type { Data } from './client.js';
 import { HalodError } from './errors.js';
 import { isTooDeep, tooDeep } from './json-check.js';
+import { replaceTokens } from './json-scan.js';
 
 const HALF_PAIRS = /\p{Surrogate}/gu;
 /** Matches all JSON texts that JSON.parse and `toMsgpack` together would change, and some others. */
 const MAY_CHANGE = /\d{16}|\\u[dD]/;
-const STRING_OR_NUMBER = /"(?:[^"\\]+|\\.)*"|-?\d[\d.eE+-]*/g;
 const LONG_INTEGER = /^-?\d{16,}$/;
 /** 2 ** 64 has 20 digits. Longer integers are not converted to BigInt, which takes quadratic time. */
 const INTEGER_CHARACTERS_MAX = 20;
@@ -75,7 +76,7 @@ export function msgpackOfJson(json: string): { readonly value: unknown; readonly
   if (!MAY_CHANGE.test(json)) return { value: toMsgpack(JSON.parse(json)), isExact: true };
   let isExact = true;
   // JSON.parse would round long integers, so they pass through it as strings, marked with half a pair that no other has by then
-  const marked = json.replace(STRING_OR_NUMBER, (token) => {
+  const marked = replaceTokens(json, (token) => {
     if (token.startsWith('"')) {
       const text = JSON.parse(token) as string;
       isExact &&= wellFormed(text) === text;

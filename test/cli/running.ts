@@ -21,15 +21,19 @@ export interface Running {
   readonly ended: Promise<Ended>;
 }
 
-export function start(
-  args: readonly string[],
-  options: { readonly input?: string; readonly environment?: Record<string, string> } = {},
-): Running {
+interface RunOptions {
+  readonly input?: string | Uint8Array;
+  /** Standard input is not closed after `input`. */
+  readonly staysOpen?: true;
+  readonly environment?: Record<string, string>;
+}
+
+export function start(args: readonly string[], options: RunOptions = {}): Running {
   const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('HALOD_'));
   const child = spawn(process.execPath, [MAIN, ...args], {
     env: { ...Object.fromEntries(inherited), NO_COLOR: '1', ...options.environment },
   });
-  child.stdin.end(options.input ?? '');
+  child.stdin[options.staysOpen ? 'write' : 'end'](options.input ?? '');
   let wake = (): void => {};
   let stdout = '';
   let stderr = '';
@@ -73,9 +77,6 @@ export function start(
   };
 }
 
-export function run(
-  args: readonly string[],
-  options: { readonly input?: string; readonly environment?: Record<string, string> } = {},
-): Promise<Ended> {
+export function run(args: readonly string[], options: RunOptions = {}): Promise<Ended> {
   return start(args, options).ended;
 }

@@ -111,7 +111,7 @@ test('a node warns if its certificate is not for its URL, and does not start wit
   const { warnings } = startWithoutWaiting(t, { ...files, advertise: 'https://halod.example.com', insecure: true });
   await until(() => warnings.some((text) => /not for https:\/\/halod.example.com; set --advertise/.test(text)));
   await t.throwsAsync(startNode(t, { ...files, tlsKey: (await authority.issue('other')).tlsKey }), {
-    message: /--tls-cert.*mismatch/,
+    message: /--tls-key: .*does not belong/,
   });
   t.pass();
 });

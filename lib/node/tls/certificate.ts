@@ -5,10 +5,10 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'node:tls';
 import { type NodeOptions, OptionError } from '../../config/options.js';
+import { readCertificates, readKey } from './pem.js';
 
 type Options = Pick<NodeOptions, 'tlsCert' | 'tlsKey' | 'tlsCa' | 'mutualTls'>;
 
@@ -34,11 +34,7 @@ export class Certificate {
 
   /** @throws OptionError if a file cannot be used */
   async open(): Promise<void> {
-    try {
-      this.#files = await this.#read();
-    } catch (error) {
-      throw new OptionError('--tls-cert', `--tls-cert, --tls-key, --tls-ca: ${(error as Error).message}`);
-    }
+    this.#files = await this.#read();
     for (const path of this.#paths)
       watchFile(path, { interval: FILE_CHECK_INTERVAL_MS, persistent: false }, this.#reload);
   }
@@ -79,12 +75,17 @@ export class Certificate {
 
   async #read(): Promise<Files> {
     const { tlsCert, tlsKey, tlsCa } = this.#options;
-    const read = async (name: keyof Files, path: string): Promise<Files> =>
-      path === '' ? {} : { [name]: await readFile(path, 'utf8') };
-    const parts = await Promise.all([read('cert', tlsCert), read('key', tlsKey), read('ca', tlsCa)]);
-    const files: Files = Object.assign({}, ...parts);
-    // throws if the key does not match the certificate
-    createSecureContext(files);
+    const cert = tlsCert === '' ? undefined : await readCertificates('--tls-cert', tlsCert);
+    const files: Files = {
+      ...(cert === undefined ? {} : { cert, key: await readKey('--tls-key', tlsKey, cert) }),
+      ...(tlsCa === '' ? {} : { ca: await readCertificates('--tls-ca', tlsCa) }),
+    };
+    try {
+      createSecureContext(files);
+    } catch (error) {
+      // for example a key that is too short
+      throw new OptionError('--tls-cert', `--tls-cert, --tls-key, --tls-ca: ${(error as Error).message}`);
+    }
     return files;
   }
 

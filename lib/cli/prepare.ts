@@ -1,0 +1,43 @@
+/** Reads the options of a command that name a node or hold a secret, by the same rules as a node reads its own. */
+import tls from 'node:tls';
+import type { Command } from 'commander';
+import { readSecretsFile, readTyped } from '../config/typed.js';
+import { readCertificates } from '../node/tls/pem.js';
+import { UsageError } from './failure.js';
+
+/** Cleans the options that can also be variables, and reads the files that they name. @throws OptionError, UsageError */
+export async function prepareOptions(command: Command): Promise<void> {
+  for (const option of command.options) {
+    const name = option.attributeName();
+    const source = command.getOptionValueSource(name);
+    if (option.envVar === undefined || (source !== 'env' && source !== 'cli')) continue;
+    const value = readTyped(command.getOptionValue(name), source === 'env' ? option.envVar : option.long!);
+    // shells and compose files write an empty variable for "not set"
+    command.setOptionValueWithSource(name, value === '' && source === 'env' ? option.defaultValue : value, source);
+  }
+  const { node, apiKey, apiKeyFile, tlsCa } = command.opts<Record<string, string | undefined>>();
+  if (apiKey === undefined && apiKeyFile !== undefined) {
+    // nodes accept all secrets of the file, so the first will do
+    command.setOptionValue('apiKey', (await readSecretsFile(apiKeyFile, '--api-key-file'))[0]);
+  }
+  for (const [name, flag] of [
+    ['apiKey', '--api-key'],
+    ['token', '--token'],
+  ] as const) {
+    if (/[^ -~\xa0-\xff]/.test(command.getOptionValue(name) ?? ''))
+      throw new UsageError(`${flag}: it has characters that an HTTP header cannot hold`);
+  }
+  // the variable may be meant for a node, and name a file that only the node can read
+  const needsCa = command.getOptionValueSource('tlsCa') === 'cli' || /^https:/i.test(node ?? '');
+  if (tlsCa !== undefined && needsCa) trust(await readCertificates('--tls-ca', tlsCa));
+}
+
+/** For all connections of this process. `fetch` has no option for it, and Node 20 no `tls.setDefaultCACertificates`. */
+function trust(certificates: string): void {
+  const create = tls.createSecureContext;
+  tls.createSecureContext = (options) => {
+    const secure = create(options);
+    secure.context.addCACert(certificates);
+    return secure;
+  };
+}

@@ -1,0 +1,114 @@
+/**
+ * Decodes text as editors and shells save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ending. Other
+ * encodings cannot be told apart, so they are refused. Errors name the line but never quote it, because it may hold a secret.
+ */
+import { readFile } from 'node:fs/promises';
+
+const LINE_FEED = 0x0a;
+const LINE_END = /\r\n|\r|\n/;
+const BYTE_ORDER_MARKS = /^\ufeff+/;
+
+/** The text has `\n` as its line ending. @throws Error that names the file and the cause */
+export async function readTextFile(path: string): Promise<string> {
+  try {
+    return decodeText(await readFile(path));
+  } catch (error) {
+    const { message, code } = error as NodeJS.ErrnoException;
+    if (message.includes(`'${path}'`)) throw error;
+    throw new Error(`${path}: ${code === 'EISDIR' ? 'it is a directory' : message}`, { cause: error });
+  }
+}
+
+/** The text has `\n` as its line ending. @throws Error that names the cause */
+export function decodeText(bytes: Uint8Array): string {
+  const decoder = new LineDecoder();
+  return [...decoder.push(bytes), decoder.end()].join('\n');
+}
+
+/** Turns chunks of bytes into lines, without their endings. Its methods throw an Error that names the cause. */
+export class LineDecoder {
+  #decoder: TextDecoder | null = null;
+  /** The first byte, as long as it is too little to tell the encoding. */
+  #head: Uint8Array = new Uint8Array(0);
+  #unfinished = '';
+  #lineNumber = 1;
+  #endedWithReturn = false;
+
+  /** Yields the lines that this chunk completes. Those before an invalid one come before the error. */
+  *push(chunk: Uint8Array): Generator<string> {
+    const bytes = this.#head.length === 0 ? chunk : Buffer.concat([this.#head, chunk]);
+    this.#head = this.#decoder === null && bytes.length < 2 ? bytes : new Uint8Array(0);
+    if (this.#decoder === null && bytes.length < 2) return;
+    this.#decoder ??= new TextDecoder(encodingOf(bytes), { fatal: true });
+    for (let from = 0; from < bytes.length; ) {
+      const to = bytes.indexOf(LINE_FEED, from) + 1 || bytes.length;
+      yield* this.#split(this.#decode(bytes.subarray(from, to), true));
+      from = to;
+    }
+  }
+
+  /** Returns what follows the last line ending. */
+  end(): string {
+    this.#decoder ??= new TextDecoder('utf-8', { fatal: true });
+    return (this.#unfinished + this.#decode(this.#head, false).replace(LINE_END, '')).replace(BYTE_ORDER_MARKS, '');
+  }
+
+  *#split(text: string): Generator<string> {
+    if (text === '') return;
+    const parts = (this.#endedWithReturn && text.startsWith('\n') ? text.slice(1) : text).split(LINE_END);
+    this.#endedWithReturn = text.endsWith('\r');
+    parts[0] = this.#unfinished + parts[0];
+    this.#unfinished = parts.pop()!;
+    for (const line of parts) {
+      this.#lineNumber++;
+      // files that were joined with `cat` have a mark at the start of each
+      yield line.replace(BYTE_ORDER_MARKS, '');
+    }
+  }
+
+  #decode(bytes: Uint8Array, stream: boolean): string {
+    try {
+      return this.#decoder!.decode(bytes, { stream });
+    } catch {
+      const expected = this.#decoder!.encoding.toUpperCase();
+      throw new Error(`line ${this.#lineNumber} is not ${expected}, but perhaps Latin-1 or binary; save it as UTF-8`);
+    }
+  }
+}
+
+/** Without a byte order mark, UTF-16 shows in the zero byte of an ASCII character. */
+function encodingOf([a, b, c, d]: Uint8Array): string {
+  const isUtf32 = (a === 0 && b === 0) || (c === 0 && d === 0);
+  if (isUtf32) throw new Error('it is UTF-32 or binary; save it as UTF-8');
+  if ((a === 0xff && b === 0xfe) || b === 0) return 'utf-16le';
+  return (a === 0xfe && b === 0xff) || a === 0 ? 'utf-16be' : 'utf-8';
+}
+
+/** The strings of JSON, so that their content is skipped, and then what people write in JSON although it does not allow it. */
+const STRING_OR_MISTAKE = /"(?:[^"\\\n]|\\.)*"|\/[/*]|#|,\s*[}\]]|['‘’“”„]|[^\S \t\n]|[A-Za-z_][\w-]*(?=\s*[:=])/g;
+const BAD_ESCAPE = /^(?:[^\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*\\(?!["\\/bfnrt]|u[\da-fA-F]{4})/;
+
+/** Unlike those of JSON.parse, its errors do not quote the text. @throws Error that names the line and the cause */
+export function parseJsonText(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    if (text.trim() === '') throw new Error('it is empty');
+    const errorAt = Number(/ at position (\d+)/.exec((error as Error).message)?.[1] ?? text.length);
+    const lineOf = (at: number): number => text.slice(0, at).split('\n').length;
+    for (const { 0: found, index } of text.matchAll(STRING_OR_MISTAKE)) {
+      const mistake = index > errorAt ? undefined : mistakeIn(found);
+      if (mistake !== undefined) throw new Error(`it is not valid JSON: line ${lineOf(index)} has ${mistake}`);
+    }
+    const where = errorAt < text.length ? `at line ${lineOf(errorAt)}` : 'somewhere';
+    throw new Error(`it is not valid JSON: a value, comma, quote or bracket is missing or misplaced ${where}`);
+  }
+}
+
+function mistakeIn(found: string): string | undefined {
+  if (found.startsWith('"')) return BAD_ESCAPE.test(found) ? 'a single backslash; write \\\\ or /' : undefined;
+  if (/^[/#]/.test(found)) return 'a comment';
+  if (found.startsWith(',')) return 'a comma after the last item';
+  if (/^\s/.test(found)) return 'a special space, such as a non-breaking one';
+  return /^\w/.test(found) ? 'a name without quotes, as in YAML or TOML' : 'other quotes than "';
+}

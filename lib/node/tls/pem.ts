@@ -1,0 +1,71 @@
+/** Reads certificates and keys. OpenSSL's errors name neither the file nor the cause, and it accepts empty files. */
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { OptionError } from '../../config/options.js';
+import { decodeText } from '../../config/text.js';
+
+const CERTIFICATES = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]*(?:-----END [A-Z\d ]+-----)?/g;
+const PRIVATE_KEY = /-----BEGIN [A-Z\d ]*PRIVATE KEY-----/;
+
+/** Returns the text of a file with one or more certificates. `option` names it in errors. @throws OptionError */
+export async function readCertificates(option: string, path: string): Promise<string> {
+  const text = await readPem(option, path);
+  const blocks = text.match(CERTIFICATES);
+  if (blocks === null) {
+    throw refusal(
+      option,
+      path,
+      PRIVATE_KEY.test(text) ? 'it holds a private key, not a certificate' : 'it holds no certificate',
+    );
+  }
+  try {
+    for (const block of blocks) new X509Certificate(block);
+  } catch {
+    throw refusal(option, path, 'a certificate in it is cut off or damaged');
+  }
+  return text;
+}
+
+/** Returns the text of a file with the key of the first certificate in `certificates`. @throws OptionError */
+export async function readKey(option: string, path: string, certificates: string): Promise<string> {
+  const text = await readPem(option, path);
+  if (!PRIVATE_KEY.test(text)) {
+    throw refusal(
+      option,
+      path,
+      text.match(CERTIFICATES) ? 'it holds a certificate, not a private key' : 'it holds no private key',
+    );
+  }
+  if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text)) {
+    throw refusal(option, path, 'the key is encrypted; openssl pkey -in FILE -out NEW removes the passphrase');
+  }
+  let matches: boolean;
+  try {
+    matches = new X509Certificate(certificates).checkPrivateKey(createPrivateKey(text));
+  } catch {
+    throw refusal(option, path, 'the key is cut off or damaged');
+  }
+  if (!matches) throw refusal(option, path, 'the key does not belong to the first certificate of --tls-cert');
+  return text;
+}
+
+async function readPem(option: string, path: string): Promise<string> {
+  try {
+    const bytes = await readFile(path);
+    // these formats begin with an ASN.1 sequence
+    const isDer = bytes[0] === 0x30 && !bytes.includes('-----BEGIN');
+    if (isDer) throw new Error('it is in a binary format such as DER or PKCS #12; convert it to PEM with openssl');
+    // as it was pasted from YAML or an email
+    const text = decodeText(bytes)
+      .replace(/^[^\S\n]+|[^\S\n]+$/gm, '')
+      .replace(/\n+(?=\n[^-\n])/g, '');
+    if (text.trim() === '') throw new Error('it is empty');
+    return text;
+  } catch (error) {
+    throw refusal(option, path, (error as Error).message);
+  }
+}
+
+function refusal(option: string, path: string, why: string): OptionError {
+  return new OptionError(option, `${option}: ${path}: ${why}`);
+}

@@ -1,0 +1,66 @@
+/** Commands pass names and data on unchanged, or refuse them. */
+import test from 'ava';
+import { Authority } from '../node/certificates.js';
+import { startNode } from '../node/running.js';
+import { run, start } from './running.js';
+
+test('delete acts on a channel named . and on no other', async (t) => {
+  const node = await startNode(t);
+  for (const channel of ['.', 'other']) for (const id of ['..', 'other']) await node.publish(channel, 1, { id });
+  t.is((await run(['delete', '.', 'other', '--node', node.url])).code, 0);
+  const idsOf = async (channel: string) => (await node.history(channel)).messages.map(({ id }) => id);
+  t.deepEqual([await idsOf('.'), await idsOf('other')], [['..'], ['..', 'other']]);
+});
+
+test('lines of an open pipe are sent at once, and subscribe prints them as they were written', async (t) => {
+  const node = await startNode(t);
+  const lines = ['{"id":1234567890123456789}', '"Zürich \u202e"', ...Array<string>(200).fill(`"${'x'.repeat(6_000)}"`)];
+  const input = Buffer.from(`\ufeff${lines.join('\r\n')}\r\n`, 'utf16le');
+  await node.publish('a', Uint8Array.of(1, 2, 3));
+  const reader = start(['subscribe', 'a', '--json', '--after', 'start', '--count', '203', '--node', node.url]);
+  t.teardown(() => reader.kill('SIGKILL'));
+  t.regex(await reader.line(() => true), /"data":"AQID","encoding":"base64"/);
+  const writer = start(['publish', 'a', '-', '--node', node.url], { input, staysOpen: true });
+  t.teardown(() => writer.kill('SIGKILL'));
+  const printed = (await reader.ended).stdout.trim().split('\n').slice(1);
+  t.deepEqual(
+    printed.map((line) => /"data":(.*),"position"/.exec(line)?.[1]),
+    lines.map((line) => line.replace('\u202e', '\\u202e')),
+  );
+});
+
+test('publish stops at a line that is not UTF-8, and names it', async (t) => {
+  const node = await startNode(t);
+  const { code, stderr } = await run(['publish', 'a', '-', '--node', node.url], {
+    input: Buffer.from('Bern\nZürich\nChur\n', 'latin1'),
+  });
+  t.is(code, 1);
+  t.regex(stderr, /line 2 is not UTF-8/);
+  t.deepEqual(
+    (await node.history('a')).messages.map(({ data }) => data),
+    ['Bern'],
+  );
+});
+
+test('commands trust --tls-ca, say when the API key is missing, and print the time that they revoke until', async (t) => {
+  const authority = await Authority.make(t);
+  const node = await startNode(t, {
+    ...(await authority.issue('a')),
+    apiKey: 'some-long-key',
+    tokenSecret: 'some-long-secret',
+  });
+  const revoke = ['revoke', '--before', '2025-12-25 13:00+01', '--node', node.url];
+  const trusting = ['--tls-ca', authority.file];
+  const key = ['--api-key', 'some-long-key'];
+  await node.publish('a', 'hello');
+  const [untrusted, keyless, done, read] = await Promise.all([
+    run(revoke),
+    run([...revoke, ...trusting]),
+    run([...revoke, ...trusting, ...key]),
+    run(['subscribe', 'a', '--last', '1', '--count', '1', '--node', node.url, ...trusting, ...key]),
+  ]);
+  t.regex(untrusted.stderr, /--tls-ca/);
+  t.regex(keyless.stderr, /API key .*missing; give it with --api-key/);
+  t.regex(done.stdout, /until 2025-12-25T12:00:00.000Z are revoked/);
+  t.regex(read.stdout, /hello/);
+});
