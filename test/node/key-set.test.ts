@@ -144,13 +144,15 @@ test('while the issuer cannot be reached, the last keys stay valid for a day', a
 test('a key that the issuer removes stops working at the next refresh, and is reported', async (t) => {
   const [first, second] = [await makeKey('k1'), await makeKey('k2')];
   const issuer = new Issuer([first, second]);
-  const { keySet, removed, find } = await startKeySet(t, issuer);
+  const { keySet, clock, removed, find } = await startKeySet(t, issuer);
   const [{ id } = { id: '' }] = await find('k1');
   issuer.keys = [second];
   await keySet.refresh();
+  t.deepEqual(removed, [id]);
+  await t.throwsAsync(find('k1'), { code: 'unavailable' }, 'it might be a key that was added a moment ago');
+  clock.now += KEY_SET_TIMES.onDemandMs;
   t.deepEqual(await find('k1'), []);
   t.is((await find('k2')).length, 1);
-  t.deepEqual(removed, [id]);
 });
 
 test('a key removed while the issuer could not be reached for days is reported too', async (t) => {
@@ -169,7 +171,7 @@ test('a key removed while the issuer could not be reached for days is reported t
 test('a node does not read the key set again for each token with an unknown key', async (t) => {
   const issuer = new Issuer([await makeKey('k1')]);
   const { clock, find } = await startKeySet(t, issuer);
-  for (let i = 0; i < 50; i++) t.deepEqual(await find(`unknown ${i}`), []);
+  for (let i = 0; i < 50; i++) await t.throwsAsync(find(`unknown ${i}`), { code: 'unavailable' });
   t.is(issuer.reads, 1);
   issuer.keys = [await makeKey('k2')];
   clock.now += KEY_SET_TIMES.onDemandMs;

@@ -153,7 +153,10 @@ export class Authenticator {
 
   async #authenticateToken(token: string, request: IncomingMessage | null): Promise<Principal> {
     try {
-      if (token === '') throw new HalodError('unauthorized', 'a token is missing');
+      const hasKey = this.#keyDigests.length > 0;
+      if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
+      if (hasKey && token.split('.').length !== 3)
+        throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
       return this.#appGate.restrict(await this.#tokens!.verify(token), request);
     } catch (error) {
       this.#ports.stats.refusedTokens++;

@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises';
 import type { createLocalJWKSet, JSONWebKeySet, JWSHeaderParameters } from 'jose';
 import { OptionError } from '../../config/options.js';
+import { decodeText, parseJsonText } from '../../config/text.js';
 import { HalodError } from '../../wire/errors.js';
 import { readText } from '../read-text.js';
 
@@ -67,14 +68,22 @@ export class KeySet {
   /** The keys that may have signed a token with this header. @throws HalodError `unavailable` */
   async keysFor(header: JWSHeaderParameters): Promise<VerificationKey[]> {
     const known = await this.#find(header);
-    if (known.length > 0) return known;
-    if (this.#reading !== null || this.#ports.now() - this.#triedAt >= KEY_SET_TIMES.onDemandMs) await this.refresh();
-    const found = await this.#find(header);
-    // the token may be signed with a new key that could not be read yet
-    if (found.length === 0 && this.#failure !== '') {
-      throw new HalodError('unavailable', 'the keys that sign tokens cannot be read now; try again');
+    return known.length > 0 ? known : this.newestKeysFor(header);
+  }
+
+  /** For a token that no known key has signed. The issuer may have a new one. @throws HalodError `unavailable` */
+  async newestKeysFor(header: JWSHeaderParameters): Promise<VerificationKey[]> {
+    const mayRead = this.#reading !== null || this.#ports.now() - this.#triedAt >= KEY_SET_TIMES.onDemandMs;
+    if (!mayRead && this.#failure === '') {
+      throw new HalodError(
+        'unavailable',
+        'the key of the token is not known; the node soon reads the keys again, so try again',
+      );
     }
-    return found;
+    if (mayRead) await this.refresh();
+    const found = await this.#find(header);
+    if (this.#failure === '') return found;
+    throw new HalodError('unavailable', 'the keys that sign tokens cannot be read now; try again');
   }
 
   /** Reads the keys again. Never rejects: if that fails, the known keys stay in use for up to a day. */
@@ -88,8 +97,8 @@ export class KeySet {
   async #read(): Promise<void> {
     this.#triedAt = this.#ports.now();
     try {
-      const text = isUrl(this.#source) ? await download(this.#source) : await readFile(this.#source, 'utf8');
-      await this.#replace(JSON.parse(text));
+      const text = isUrl(this.#source) ? await download(this.#source) : decodeText(await readFile(this.#source));
+      await this.#replace(parseJsonText(text) as JSONWebKeySet);
     } catch (error) {
       return this.#onFailure(`${this.#source} does not give a JSON Web Key Set: ${reasonOf(error)}`);
     }
@@ -115,6 +124,7 @@ export class KeySet {
 
   async #replace(set: JSONWebKeySet): Promise<void> {
     const { createLocalJWKSet, calculateJwkThumbprint } = await import('jose');
+    if (!Array.isArray(set?.keys)) throw new Error('it has no list "keys"');
     const find = createLocalJWKSet(set);
     // an empty set is surely the issuer's mistake, and must not lock out all clients
     if (set.keys.length === 0) throw new Error('it holds no keys');

@@ -48,6 +48,9 @@ const ASYMMETRIC_ALGORITHMS = [
 ];
 /** How much the clocks of the issuer and of this node may differ. */
 export const CLOCK_SKEW_MS = 5_000;
+const CLOCK_AHEAD_MAX_MS = 15 * 3_600_000;
+/** The first of these that a token has names the application that it is for. */
+const AUDIENCE_CLAIMS = ['aud', 'azp', 'client_id'];
 /** The maximum of `--token-lifetime`. */
 const YEAR_MS = 365 * 86_400_000;
 /** Channel patterns that a token may have for reading, and as many for publishing. */
@@ -63,6 +66,8 @@ async function importSecret(secret: string): Promise<VerificationKey> {
 
 export class Tokens {
   readonly #options: TokenOptions;
+  readonly #ports: TokenPorts;
+  #hasWarnedOfAudience = false;
   readonly #secrets: Promise<readonly VerificationKey[]>;
   readonly #keySet: KeySet | null;
   readonly #verified = new Map<string, Principal>();
@@ -72,6 +77,7 @@ export class Tokens {
 
   constructor(options: TokenOptions, ports: TokenPorts) {
     this.#options = options;
+    this.#ports = ports;
     this.#secrets = Promise.all(options.tokenSecret.map(importSecret));
     const onRemoved = (ids: ReadonlySet<string>): void => {
       for (const [token, { keyId }] of this.#verified) if (ids.has(keyId)) this.#verified.delete(token);
@@ -110,46 +116,91 @@ export class Tokens {
   }
 
   async #check(token: string): Promise<Principal> {
-    const { jwtVerify, decodeProtectedHeader, errors } = await import('jose');
-    const { tokenAudience, tokenIssuer, tokenLifetimeMs } = this.#options;
-    const claims = {
-      requiredClaims: ['sub', 'exp'],
-      clockTolerance: CLOCK_SKEW_MS / 1_000,
-      ...(tokenAudience.length === 0 ? {} : { audience: [...tokenAudience] }),
-      ...(tokenIssuer === '' ? {} : { issuer: tokenIssuer }),
-    };
+    const { decodeProtectedHeader, errors } = await import('jose');
     try {
-      const header = decodeProtectedHeader(token);
+      const header = decodeProtectedHeader(token) as { alg: string; kid?: string };
+      const keySet = this.#keySet;
+      let principal: Principal | null = null;
       // the two kinds of algorithms never share a key, so that a public key is never used as an HMAC secret
-      const isSymmetric = this.#keySet === null || (this.#options.tokenSecret.length > 0 && header.alg === 'HS256');
-      const algorithms = isSymmetric ? ['HS256'] : ASYMMETRIC_ALGORITHMS;
-      const candidates = isSymmetric ? await this.#secrets : await this.#keySet!.keysFor(header as { alg: string });
-      for (const { id, key } of candidates) {
-        try {
-          const { payload } = await jwtVerify(token, key, { ...claims, algorithms });
-          return { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
-        } catch (error) {
-          if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
-        }
+      if (keySet === null || header.alg === 'HS256') principal = await this.#checkWith(await this.#secrets, token);
+      else if (ASYMMETRIC_ALGORITHMS.includes(header.alg)) {
+        const keys = await keySet.keysFor(header);
+        principal = await this.#checkWith(keys, token);
+        // without a key id, only the signature shows that the issuer has a new key
+        if (keys.length > 0 && header.kid === undefined)
+          principal ??= await this.#checkWith(await keySet.newestKeysFor(header), token);
       }
+      if (principal !== null) return principal;
     } catch (error) {
       throw toHalodError(error, errors);
     }
     throw new HalodError('unauthorized', 'the token is not signed with a key that this node accepts');
+  }
+
+  /** null if none of the keys has signed the token. */
+  async #checkWith(keys: readonly VerificationKey[], token: string): Promise<Principal | null> {
+    const { jwtVerify, errors } = await import('jose');
+    const { tokenIssuer, tokenLifetimeMs } = this.#options;
+    for (const { id, key } of keys) {
+      const isSymmetric = key.type === 'secret';
+      try {
+        const { payload } = await jwtVerify(token, key, {
+          algorithms: isSymmetric ? ['HS256'] : ASYMMETRIC_ALGORITHMS,
+          requiredClaims: ['sub', 'exp'],
+          clockTolerance: CLOCK_SKEW_MS / 1_000,
+          ...(tokenIssuer === '' ? {} : { issuer: tokenIssuer }),
+        });
+        this.#checkAudience(payload);
+        return { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
+      } catch (error) {
+        if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
+      }
+    }
+    return null;
+  }
+
+  /** Some issuers, such as Cognito and Clerk, name the application in another claim than `aud`. @throws HalodError `unauthorized` */
+  #checkAudience(payload: JWTPayload): void {
+    const accepted: readonly unknown[] = this.#options.tokenAudience;
+    if (accepted.length === 0 && payload.aud !== undefined && !this.#hasWarnedOfAudience) {
+      this.#hasWarnedOfAudience = true;
+      this.#ports.warn(
+        'a token names an audience (aud), which is not checked; set --token-audience if other applications share the secret',
+      );
+    }
+    if (accepted.length === 0 || accepted.includes('*')) return;
+    const claim = AUDIENCE_CLAIMS.find((name) => payload[name] !== undefined);
+    if (claim === undefined) {
+      throw new HalodError(
+        'unauthorized',
+        `the token has no aud, azp or client_id; --token-audience '*' accepts such tokens`,
+      );
+    }
+    if ([payload[claim]].flat().some((audience) => accepted.includes(audience))) return;
+    throw new HalodError(
+      'unauthorized',
+      `the token is for another application: its ${claim} does not match --token-audience`,
+    );
   }
 }
 
 function toHalodError(error: unknown, errors: typeof import('jose')['errors']): HalodError {
   if (error instanceof HalodError) return error;
   if (error instanceof errors.JWTExpired) return new HalodError('unauthorized', 'the token has expired');
-  if (error instanceof errors.JWTClaimValidationFailed && (error.claim === 'aud' || error.claim === 'iss')) {
-    const option = error.claim === 'aud' ? '--token-audience' : '--token-issuer';
-    return new HalodError(
-      'unauthorized',
-      `the token is for another application: its ${error.claim} does not match ${option}`,
-    );
-  }
-  return new HalodError('unauthorized', 'the token is not valid');
+  if (!(error instanceof errors.JWTClaimValidationFailed))
+    return new HalodError('unauthorized', 'the token is not valid');
+  const { claim, reason, payload } = error;
+  if (reason === 'missing') return new HalodError('unauthorized', `the token is not valid: it has no ${claim}`);
+  if (reason !== 'check_failed')
+    return new HalodError('unauthorized', `the token is not valid: its ${claim} is malformed`);
+  if (claim === 'nbf') return notYetValid(claim, payload.nbf! * 1_000 - Date.now());
+  return new HalodError('unauthorized', 'the token is for another application: its iss does not match --token-issuer');
+}
+
+/** The client tries again, unless the time is further ahead than a wrong time zone can explain. */
+function notYetValid(claim: 'nbf' | 'iat', aheadMs: number): HalodError {
+  const message = `the token is not valid yet: its ${claim} is ${Math.ceil(aheadMs / 1_000)} s ahead of this node's clock; compare the clocks`;
+  return new HalodError(aheadMs <= CLOCK_AHEAD_MAX_MS ? 'unavailable' : 'unauthorized', message);
 }
 
 /** `defaultChannels` applies to a token without a channels claim. */
@@ -163,7 +214,7 @@ function readClaims(
   if (sub === '') throw new HalodError('unauthorized', 'sub is empty; a token needs a user');
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
-  if (validFrom > now + CLOCK_SKEW_MS) throw new HalodError('unauthorized', 'the token was issued in the future (iat)');
+  if (validFrom > now + CLOCK_SKEW_MS) throw notYetValid('iat', validFrom - now);
   if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR_MS) {
     throw new HalodError('unauthorized', 'the token is valid for longer than --token-lifetime allows');
   }

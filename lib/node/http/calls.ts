@@ -60,6 +60,7 @@ function list(items: Schema): Schema {
   return { type: 'array', items };
 }
 
+const END: Schema = { anyOf: [FLAG, { type: 'string', enum: ['error'] }] };
 const MESSAGE = object({
   id: TEXT,
   channel: TEXT,
@@ -70,16 +71,18 @@ const MESSAGE = object({
   'encoding?': { const: 'base64', description: 'data is bytes' },
   'publisher?': TEXT,
   'seq?': COUNT,
-  'keep?': { const: false },
-  'end?': { enum: [true, 'error'] },
+  'keep?': FLAG,
+  'end?': END,
+  'delete?': { ...FLAG, description: 'data is the id of a deleted message, or null if all earlier ones are deleted' },
+  'erased?': { ...FLAG, description: 'the message was deleted before this reader got to it' },
 });
 const OUTGOING = object({
   channel: TEXT,
-  data: ANYTHING,
+  'data?': { description: 'any JSON value; only an end may leave it out' },
   'id?': { ...TEXT, description: 'makes a retry harmless: a channel keeps one message with the same id' },
   'as?': { ...TEXT, description: 'the user that readers see as the sender; needs the API key' },
   'keep?': { ...FLAG, description: 'false: only for current readers, not stored' },
-  'end?': { enum: [true, false, 'error'], description: 'the last message of the channel' },
+  'end?': { ...END, description: 'the last message of the channel' },
   'encoding?': { const: 'base64', description: 'data is bytes' },
   'publisher?': TEXT,
   'seq?': COUNT,
@@ -142,7 +145,12 @@ const CALLS_BY_PATH = {
     path: '/v1/history/{channel}',
     summary: 'read the history of a channel: the newest messages, or those after or before a position',
     query: ['after', 'last', 'before', 'limit'],
-    answer: object({ messages: list(MESSAGE), position: TEXT, gap: FLAG }),
+    answer: object({
+      messages: list(MESSAGE),
+      position: TEXT,
+      gap: FLAG,
+      'deleted?': list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
+    }),
   },
   deleteHistory: {
     method: 'DELETE',
@@ -226,7 +234,11 @@ const CALLS_BY_PATH = {
     method: 'POST',
     path: '/v1/kick',
     summary: "end a user's access to a channel",
-    body: object({ user: TEXT, channel: TEXT, 'for?': TEXT }),
+    body: object({
+      user: TEXT,
+      channel: TEXT,
+      'for?': { type: ['number', 'string'], description: 'seconds, or a text such as 10m; 0 lifts a ban' },
+    }),
     answer: REVOKED,
     operator: true,
   },
@@ -234,7 +246,7 @@ const CALLS_BY_PATH = {
     method: 'POST',
     path: '/v1/revoke',
     summary: 'make tokens invalid before they expire',
-    body: object({ 'id?': TEXT, 'user?': TEXT, 'before?': { type: ['integer', 'string'] } }),
+    body: object({ 'id?': TEXT, 'user?': TEXT, 'before?': { type: ['number', 'string'] } }),
     answer: object({
       nodes: COUNT,
       missing: COUNT,

@@ -1,6 +1,6 @@
 /**
  * `POST /v1/publish` takes one message, or several, each with its own result. It answers once every message is stored or has
- * failed. JSON data is passed on as the text that came in, and never parsed.
+ * failed. JSON data is passed on as the text that came in.
  */
 import type { ServerResponse } from 'node:http';
 import { type BatchPorts, publishBatch } from '../../core/session/publish-batch.js';
@@ -12,7 +12,7 @@ import type { Access } from '../auth/authenticator.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
-import { bodyBytes } from './request.js';
+import { announcedBytes } from './request.js';
 import { sendError, sendJson } from './respond.js';
 
 /** @throws HalodError if the body as a whole cannot be read */
@@ -25,7 +25,7 @@ export async function publish(
 ): Promise<void> {
   const { single, items } = readPublishBody(body);
   // many requests may have been admitted before the first body was read, so check again, without this request's own charge
-  const bytes = bodyBytes(response.req);
+  const bytes = announcedBytes(response.req) || Buffer.byteLength(body);
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');
   // the request itself already counted as one message
   for (const quota of quotas) quota.spend(items.length - 1, 0);

@@ -1,15 +1,19 @@
 /** Reads the parts of an HTTP request: path, query, credentials, and the body up to a limit. */
+
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
+import { decodeText } from '../../config/text.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel } from '../../wire/names.js';
 import type { Credentials } from '../auth/authenticator.js';
+import type { Quota } from '../limits/quota.js';
 
 /** A client that first connected earlier than this counts as one day old. */
 const AGE_MS_MAX = 86_400_000;
+const OPEN_BRACE = 0x7b;
 const SCHEME = 'bearer ';
 const NAMES_IN_QUERY = /[?&](channel|user|id|presence)=([^&]*)/g;
 /** In a query, a percent sign that begins no escape stands for itself. */
@@ -106,38 +110,69 @@ export function afterFrom(query: URLSearchParams): After | undefined {
   return last === undefined ? query.get('after') || undefined : startWithLast(last);
 }
 
+/** The offered media type that the header `Accept` ranks highest; of equals, one that it names, and then the first. */
+export function preferredType<T extends string>(accept: string, offered: readonly T[]): T | undefined {
+  const weights = new Map<string, number>();
+  for (const range of accept.toLowerCase().split(',')) {
+    const [type, ...parameters] = range.split(';').map((part) => part.trim());
+    weights.set(type || '*/*', Number(parameters.find((each) => each.startsWith('q='))?.slice(2) ?? 1));
+  }
+  const weightOf = (type: T): number =>
+    weights.get(type) ?? weights.get(type.replace(/\/.*/, '/*')) ?? weights.get('*/*') ?? 0;
+  const byRank = (a: T, b: T): number => weightOf(b) - weightOf(a) || Number(weights.has(b)) - Number(weights.has(a));
+  return offered.filter((type) => weightOf(type) > 0).sort(byRank)[0];
+}
+
 export function isSet(query: URLSearchParams, name: string): boolean {
   const text = query.get(name);
   return text === '' || text === '1' || text === 'true';
 }
 
-/** The content length; the maximum if the client does not send it. */
-export function bodyBytes({ headers }: IncomingMessage): number {
-  return Number(headers['content-length'] ?? LIMITS.clientFrameBytesMax);
+/** The content length; 0 if the body comes in chunks. */
+export function announcedBytes({ headers }: IncomingMessage): number {
+  return Number(headers['content-length'] ?? 0);
 }
 
-/** @throws HalodError `too-large`, `unsupported-media-type` */
-export function readBody(request: IncomingMessage): Promise<string> {
+/**
+ * `quotas` have been charged the announced bytes. A body that comes in chunks is charged as they arrive.
+ * @throws HalodError `too-large`, `too-many`, `unsupported-media-type`
+ */
+export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []): Promise<string> {
   const { headers } = request;
   checkMediaType(headers['content-type']);
-  if (headers['content-length'] !== undefined && bodyBytes(request) > LIMITS.clientFrameBytesMax) throw tooLarge();
+  if ((headers['content-encoding'] ?? 'identity').toLowerCase() !== 'identity') {
+    throw new HalodError('unsupported-media-type', 'the body must not be compressed; send it without Content-Encoding');
+  }
+  const announced = announcedBytes(request);
+  if (announced > LIMITS.clientFrameBytesMax) throw tooLarge();
   return new Promise((resolve, reject) => {
     // most bodies arrive in one chunk, which needs neither an array nor a copy
     let first: Buffer | null = null;
     let more: Buffer[] | null = null;
     let bytes = 0;
-    request.on('data', (chunk: Buffer) => {
+    const onData = (chunk: Buffer): void => {
       bytes += chunk.length;
-      if (bytes > LIMITS.clientFrameBytesMax) return reject(tooLarge());
-      if (first === null) first = chunk;
+      if (announced === 0) for (const quota of quotas) quota.spend(0, chunk.length);
+      if (bytes > LIMITS.clientFrameBytesMax) refuse(tooLarge());
+      else if (announced === 0 && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(tooMany());
+      else if (first === null) first = chunk;
       else if (more === null) more = [chunk];
       else more.push(chunk);
-    });
-    request.on('end', () => {
+    };
+    const onEnd = (): void => {
       const body = first === null ? Buffer.alloc(0) : more === null ? first : Buffer.concat([first, ...more]);
-      if (isUtf8(body)) resolve(body.toString());
-      else reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
-    });
+      try {
+        // a body that was read from a file may begin with a byte order mark, or be UTF-16
+        resolve(body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeText(body));
+      } catch {
+        reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
+      }
+    };
+    const refuse = (error: HalodError): void => {
+      request.off('data', onData).off('end', onEnd);
+      reject(error);
+    };
+    request.on('data', onData).on('end', onEnd);
     // the client has disconnected, which is not an error of this node
     request.on('error', () =>
       reject(new HalodError('bad-request', 'the connection was closed before the whole body had arrived')),
@@ -154,6 +189,10 @@ function checkMediaType(header: string | undefined): void {
   const type = header.split(';', 1)[0]!.trim().toLowerCase();
   if (type === 'application/json' || type.endsWith('+json') || type === 'application/x-www-form-urlencoded') return;
   throw new HalodError('unsupported-media-type', 'the body must be JSON; set Content-Type: application/json');
+}
+
+function tooMany(): HalodError {
+  return new HalodError('too-many', 'too many messages or bytes a second');
 }
 
 function tooLarge(): HalodError {

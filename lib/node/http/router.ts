@@ -24,7 +24,7 @@ import { openApiOf } from './openapi.js';
 import { publish } from './publish.js';
 import {
   afterFrom,
-  bodyBytes,
+  announcedBytes,
   channelFrom,
   channelsFrom,
   credentialsFrom,
@@ -216,7 +216,7 @@ export class Router {
   async #publish(call: Call): Promise<void> {
     const { request, response } = call;
     const context = this.#context;
-    const access = await this.#admit(call, bodyBytes(request));
+    const access = await this.#admit(call, announcedBytes(request));
     // with `decisions`, `publish` asks the app about each channel
     if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
       // `forbidden` if another token or a login could allow it
@@ -224,7 +224,7 @@ export class Router {
       if (dependsOnUser) throw new HalodError('forbidden', 'this client may not publish');
       throw new HalodError('unauthorized', 'publishing needs the API key');
     }
-    await publish(await readBody(request), access, call.quotas, response, context);
+    await publish(await readBody(request, call.quotas), access, call.quotas, response, context);
   }
 
   async #subscribe(call: Call): Promise<void> {
