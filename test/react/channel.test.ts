@@ -1,7 +1,7 @@
 /** Tests the React hooks with a real node. */
 import test, { type ExecutionContext } from 'ava';
 import { Window } from 'happy-dom';
-import { act, createElement, type ReactNode, StrictMode } from 'react';
+import React, { createElement, type ReactNode, StrictMode } from 'react';
 import type { Root } from 'react-dom/client';
 import { renderToString } from 'react-dom/server';
 import { type Client, connect, type PresenceState } from '../../lib/client/index.js';
@@ -18,6 +18,8 @@ Object.assign(globalThis, {
 });
 // imported last, because it looks for a DOM when it is loaded
 const { createRoot } = await import('react-dom/client');
+// React itself has `act` since version 18.3
+const act = React.act ?? (await import('react-dom/test-utils')).act;
 
 interface Room {
   readonly url: string;
@@ -46,7 +48,7 @@ async function open(t: ExecutionContext, children: ReactNode, count = 0): Promis
 }
 
 /** Lets React render until the page shows this text. */
-async function untilShows(t: ExecutionContext, { page }: Room, text: string): Promise<void> {
+async function untilShows(t: ExecutionContext, { page }: Pick<Room, 'page'>, text: string): Promise<void> {
   const end = performance.now() + 15_000;
   while (textOf(page) !== text && performance.now() < end) {
     await act(() => new Promise((resolve) => setTimeout(resolve, 5)));
@@ -150,7 +152,7 @@ test.serial('a provider with a URL connects once, and disconnects when the page 
   const root = createRoot(page);
   const provider = createElement(HalodProvider, { url: node.url }, createElement(List, {}));
   await act(async () => root.render(createElement(StrictMode, null, provider)));
-  await act(() => until('connected', () => textOf(page) === 'connected '));
+  await untilShows(t, { page }, 'connected ');
   t.is(clients(), 1);
   await act(async () => root.unmount());
   await until('nobody is connected', () => clients() === 0);
