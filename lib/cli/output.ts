@@ -57,11 +57,6 @@ export function escaped(text: string): string {
   );
 }
 
-/** For a command that the user may paste into a shell. */
-export function shellWord(text: string): string {
-  return /^[\w.:/@-]+$/.test(text) ? text : `'${escaped(text).replaceAll("'", "'\\''")}'`;
-}
-
 export function escapedLines(text: string): string {
   return text.split('\n').map(escaped).join('\n');
 }

@@ -211,5 +211,7 @@ function destroy(this: Duplex): void {
 
 /** Answers with JSON, where ws would send HTML. */
 function onBadHandshake(error: Error, socket: Duplex): void {
-  endWithTimeout(socket, rawError(new HalodError('bad-request', `invalid WebSocket handshake: ${error.message}`)));
+  const refusal = new HalodError('bad-request', `invalid WebSocket handshake: ${error.message}`);
+  // RFC 6455 requires the header if the client asked for another version
+  endWithTimeout(socket, rawError(refusal, 'Sec-WebSocket-Version: 13'));
 }

@@ -52,7 +52,7 @@ export function endWithTimeout(socket: Duplex, lastBytes?: string): void {
 }
 
 /** A whole HTTP answer as text, for a socket without a response object: after a failed upgrade or an invalid request. */
-export function rawError(error: HalodError): string {
+export function rawError(error: HalodError, ...headers: string[]): string {
   const body = errorJson(error);
   const status = ERRORS[error.code].status;
   return [
@@ -61,6 +61,7 @@ export function rawError(error: HalodError): string {
     `Content-Length: ${Buffer.byteLength(body)}`,
     'X-Content-Type-Options: nosniff',
     'Connection: close',
+    ...headers,
     '',
     body,
   ].join('\r\n');
@@ -76,7 +77,7 @@ export function allowOrigin(request: IncomingMessage, response: ServerResponse):
 
 /** Answers a browser's CORS preflight request. */
 export function sendPreflight(request: IncomingMessage, response: ServerResponse): void {
-  response.setHeader('access-control-allow-methods', 'GET, POST, OPTIONS');
+  response.setHeader('access-control-allow-methods', 'GET, POST, DELETE, OPTIONS');
   response.setHeader('access-control-allow-headers', 'authorization, content-type, last-event-id');
   response.setHeader('access-control-max-age', '86400');
   if (request.headers['access-control-request-private-network'] !== undefined) {

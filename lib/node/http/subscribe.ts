@@ -16,7 +16,7 @@ import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import { poll } from '../transports/poll.js';
 import { StreamConnection } from '../transports/stream.js';
-import { afterFrom, channelsFrom, credentialsFrom, isSet, type Target, wholeNumber } from './request.js';
+import { afterFrom, channelsFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
 
 /** How long a poll waits for a message. */
 const WAIT_DEFAULT_S = 25;
@@ -108,10 +108,8 @@ function parseReadRequest(target: Target, access: Access, after: After, { core }
 
 /** The default is `text/event-stream`, which curl and browsers can show. */
 function framingFor(accept = '*/*'): 'sse' | 'ndjson' {
-  if (/text\/event-stream/i.test(accept)) return 'sse';
-  if (/application\/x-ndjson/i.test(accept)) return 'ndjson';
-  if (/(?:\*|text)\/\*/i.test(accept)) return 'sse';
-  if (/application\/\*/i.test(accept)) return 'ndjson';
+  const type = preferredType(accept, ['text/event-stream', 'application/x-ndjson']);
+  if (type !== undefined) return type === 'text/event-stream' ? 'sse' : 'ndjson';
   throw new HalodError('not-acceptable', 'subscribe supports text/event-stream and application/x-ndjson');
 }
 
