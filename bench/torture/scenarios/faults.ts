@@ -8,6 +8,7 @@ import type { Message } from '../../../lib/client/index.js';
 import { SeededRandom } from '../../../lib/sim/world-random.js';
 import type { Payload } from '../clients/log.js';
 import type { TortureTestbed } from '../harness/testbed.js';
+import { Visitors } from '../harness/visitors.js';
 import { settleAndCheck, type TortureScenario } from '../scenario.js';
 import { mixedPublishers, mixedReaders, rooms, splitEvenly } from '../users.js';
 import { Nemesis } from './nemesis.js';
@@ -33,26 +34,29 @@ export const faults: TortureScenario = {
     const publishers = mixedPublishers(PUBLISHERS, MESSAGES_PER_SECOND, channels, random);
     await (await testbed.addClients({ name: 'publishers', publishers })).startPublishing();
     if (!testbed.network.canCut) say('without partitions, which need root');
+    const visitors = new Visitors(testbed.cluster, new SeededRandom(seed, 1));
+    testbed.onFault = (fault) => visitors.onFault(fault);
     const nemesis = new Nemesis(testbed, random);
     await nemesis.run(performance.now() + minutes * 60_000, say);
     await testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
     testbed.recordCalm();
     say('calm: all nodes agree');
     await pause(1_000); // publishing goes on a little longer, now without faults
+    const visited = await visitors.finish();
     const unacked = new Set<string>();
     const { figures, ...verdict } = await settleAndCheck(testbed, LAST_DELIVERY_TIMEOUT_MS, {
       add: (event) => {
         if (event.kind === 'pub-unknown' || event.kind === 'pub-fail') unacked.add(`${event.ch} ${event.p} ${event.n}`);
       },
     });
-    const failures = [...verdict.failures];
+    const failures = [...verdict.failures, ...visited.failures];
     // over HTTP, the order of messages is not guaranteed
     const orderedPublishers = new Set(publishers.filter(({ via }) => via !== 'http').map(({ name }) => name));
     let listed = 0;
     for (const room of channels) listed += await checkHistory(testbed, room, orderedPublishers, unacked, failures);
     const counts = [...nemesis.counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
     const history = { name: 'messages that every node lists at the end', value: listed };
-    return { failures, figures: [...counts, ...figures, history] };
+    return { failures, figures: [...counts, ...figures, ...visited.figures, history] };
   },
 };
 
