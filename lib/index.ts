@@ -3,6 +3,7 @@ export type { AllOptions as NodeOptions, GivenOptions } from './config/options.j
 export { OptionError } from './config/options.js';
 export type { RevocationResult } from './core/access/spread.js';
 export type { ClusterInfo, DrainProgress, NodeCore, NodeInfo, NodeState } from './core/api.js';
+export type { Snapshot } from './core/presence/types.js';
 export type { Action } from './core/session/types.js';
 export type { AppPublishOptions } from './node/app/publish.js';
 export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';

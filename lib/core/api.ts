@@ -16,7 +16,7 @@ import type { ClusterEvent } from './events.js';
 import type { Membership } from './membership/membership.js';
 import type { SavedMembership } from './membership/memory.js';
 import type { DialFailure, MemberState } from './membership/types.js';
-import type { PresenceEvent, PresenceResult } from './presence/types.js';
+import type { EventFeed, PresenceEvent, PresenceResult, Snapshot } from './presence/types.js';
 import type { Random } from './random.js';
 import type { WantedNodes } from './scaling/cluster-load.js';
 import type { Grants, SessionRequest, SessionSink } from './session/types.js';
@@ -155,8 +155,14 @@ export interface NodeCore {
     now: number,
     options?: QueryOptions,
   ): void;
-  /** From now on emits all presence events of the channels that this node owns. `emit` must not call the core. */
-  observePresence(emit: (event: PresenceEvent) => void, now: number): void;
+  /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
+  observePresence(
+    emit: (event: PresenceEvent, slot: number) => void,
+    now: number,
+    onSnapshot?: (snapshot: Snapshot) => void,
+  ): void;
+  /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
+  openEventFeed(onWaiting: () => void, now: number): EventFeed;
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void;
   /** `owner` is this node if no node owns the slot. */
   locate(channel: string): ChannelLocation;

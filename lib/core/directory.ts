@@ -42,12 +42,6 @@ export class Directory {
     return this.liveNodes().filter((id) => this.#membership.get(id)?.record.state !== 'draining');
   }
 
-  /** Other nodes that may have clients, including those that are leaving or suspected. */
-  peersWithClients(): NodeId[] {
-    const { self } = this.#membership;
-    return this.liveNodes().filter((id) => id !== self.id && this.#membership.get(id)?.record.state !== 'joining');
-  }
-
   /** Other nodes that have joined, are not leaving, and are not suspected. */
   alivePeers(): Member[] {
     const { self } = this.#membership;
@@ -82,12 +76,12 @@ export class Directory {
     return urls;
   }
 
-  /** The node that will own the channel if its owner fails, and the one that will own it after the pending joins and leaves. */
+  /** The nodes that hold copies, one of which owns the channel after a failure, and the one that will own it after the pending joins and leaves. */
   successorsOf(channel: string): NodeId[] {
     const { table, nextTable } = this.#placement;
     const slot = table.slotOf(channel);
-    const [owner, firstCopy] = table.holdersOf(slot);
-    const successors = [firstCopy, nextTable?.ownerOf(slot)].filter((id) => id !== undefined && id !== owner);
+    const [owner, ...copies] = table.holdersOf(slot);
+    const successors = [...copies, nextTable?.ownerOf(slot)].filter((id) => id !== undefined && id !== owner);
     return [...new Set(successors as NodeId[])];
   }
 

@@ -47,6 +47,8 @@ export interface LifecyclePorts {
 
 export class Lifecycle {
   state: NodeState = 'starting';
+  /** It serves or has served, so it knows the other nodes of its cluster. */
+  hasJoined = false;
   readonly #ports: LifecyclePorts;
   readonly #handover: Handover;
   readonly #placement: Placement;
@@ -176,6 +178,7 @@ export class Lifecycle {
 
   #enter(state: NodeState): void {
     this.state = state;
+    this.hasJoined ||= state === 'serving';
     this.#ports.onStateChange(state);
   }
 }

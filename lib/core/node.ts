@@ -32,7 +32,7 @@ import { type CoreOptions, Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import { decodeFrame } from './peer-outbox.js';
 import type { Placement } from './placement.js';
-import type { PresenceEvent, PresenceResult } from './presence/types.js';
+import type { EventFeed, PresenceResult } from './presence/types.js';
 import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
 import { type AppendRequest, refusal } from './types.js';
@@ -287,8 +287,12 @@ export class Core implements NodeCore {
     this.#afterCall();
   }
 
-  observePresence(emit: (event: PresenceEvent) => void, now: number): void {
-    this.#parts.presence.observe(emit, now);
+  observePresence(...args: Parameters<NodeCore['observePresence']>): void {
+    this.#parts.presence.observe(...args);
+  }
+
+  openEventFeed(onWaiting: () => void, now: number): EventFeed {
+    return this.#parts.presence.openFeed(onWaiting, now);
   }
 
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {

@@ -259,7 +259,13 @@ export class Parts {
       },
       hasPresence: (channel) => ruleOf(this.#options.channels, channel).hasPresence,
       readersOf: (channel) => this.feeds.readersOf(channel),
-      peers: () => this.directory.peersWithClients(),
+      peers: () => this.directory.liveNodes().filter((id) => id !== self),
+      hasJoined: () => this.lifecycle.hasJoined,
+      servedSlots: () => this.channels.copies.servedSlots(),
+      presentAndNextOwners: () => {
+        const { table, nextTable } = this.placement;
+        return [...table.members, ...(nextTable?.members ?? [])].filter(({ live }) => live).map(({ id }) => id);
+      },
       hasReaders: (channel) => this.feeds.hasReaders(channel),
       channelsRead: () => this.feeds.channels(),
       successorsOf: (channel) => this.directory.successorsOf(channel),

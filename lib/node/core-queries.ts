@@ -2,7 +2,6 @@
 import type { HistoryResult, ResultCallback } from '../core/api.js';
 import type { PresenceResult } from '../core/presence/types.js';
 import type { After } from '../wire/client.js';
-import { plainError } from '../wire/error-meanings.js';
 import { HalodError } from '../wire/errors.js';
 import type { Presence } from '../wire/queries.js';
 import { areInDebt, type Quota } from './limits/quota.js';
@@ -37,8 +36,6 @@ export function readHistory(
 
 /** @throws HalodError */
 export async function readPresence(context: NodeContext, channel: string): Promise<Presence> {
-  const { state } = context.core;
-  if (state === 'starting' || state === 'joining') throw plainError('starting');
   const { members, count, anonymous } = await query<PresenceResult>(context, (answer) =>
     context.core.presence(channel, answer, context.now()),
   );

@@ -1,7 +1,7 @@
 /** The events of a running node. */
 import type { EventEmitter } from 'node:events';
 import type { DrainProgress, NodeInfo, NodeState } from '../core/api.js';
-import type { ChannelEvent, MemberEvent, PresenceEvent, UserEvent } from '../core/presence/types.js';
+import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } from '../core/presence/types.js';
 
 export interface NodeEvents {
   state: [NodeState];
@@ -25,14 +25,16 @@ export interface NodeEvents {
   draining: [];
   closed: [];
   /** A user has opened the first connection to the cluster, or lost the last one. */
-  connect: [UserEvent];
-  disconnect: [UserEvent];
+  connect: [event: UserEvent, slot: number];
+  disconnect: [event: UserEvent, slot: number];
   /** A user started or stopped reading a channel. */
-  join: [MemberEvent];
-  leave: [MemberEvent];
+  join: [event: MemberEvent, slot: number];
+  leave: [event: MemberEvent, slot: number];
   /** A channel has gained its first reader, or lost the last one. Anonymous readers count too. */
-  occupied: [ChannelEvent];
-  vacated: [ChannelEvent];
+  occupied: [event: ChannelEvent, slot: number];
+  vacated: [event: ChannelEvent, slot: number];
+  /** Everyone in the channels of one slot. It replaces what the six events above have said with this `slot`. */
+  snapshot: [Snapshot];
 }
 
 /** Only the owner of the channel emits them. For `connect` and `disconnect` that is the channel `@user`. */
@@ -43,7 +45,8 @@ export const PRESENCE_EVENTS = [
   'leave',
   'occupied',
   'vacated',
-] as const satisfies readonly PresenceEvent['type'][];
+  'snapshot',
+] as const satisfies readonly (PresenceEvent['type'] | 'snapshot')[];
 
 /** Resolves once the node has left or was closed, or after `timeoutMs`. */
 export function whenLeft(node: EventEmitter<NodeEvents>, timeoutMs: number): Promise<void> {

@@ -119,7 +119,7 @@ export class Node extends AppCalls {
       warn: (text) => this.#warnings.warn(text),
     });
     this.#writes = new WriteQueue(this.stats, () => this.#scheduler.requestFlush());
-    if (options.eventsUrl !== '') new Webhooks(this, options);
+    if (options.eventsUrl !== '') new Webhooks(this, options, () => this.#context);
   }
 
   get id(): NodeId {

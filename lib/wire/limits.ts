@@ -73,8 +73,10 @@ export const LIMITS = {
 
   /** Events in one request to `--events-url`. */
   webhookEventsPerRequestMax: 100,
-  /** Events that wait while the app does not accept them. */
-  webhookQueueMax: 10_000,
+  /** Events that the app has refused, and that wait to be offered again. */
+  webhookRefusedMax: 10_000,
+  /** Slots, users and channels in the snapshots of one request, unless a single slot has more. Express takes 100 kB by default. */
+  snapshotEntriesPerRequest: 500,
 
   // positions
   /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are forgotten early. */

@@ -23,6 +23,14 @@ export interface PresentUser {
   readonly stateAt: number;
 }
 
+/** The subject of the events `occupied` and `vacated`. The subject of any other event is its user. */
+export const OCCUPANCY = '';
+
+export interface ChannelSubjects {
+  readonly channel: string;
+  readonly subjects: readonly string[];
+}
+
 export interface WatchedChannel {
   readonly channel: string;
   /** Version of the roster that the sender has; '' if it has none. */
@@ -77,8 +85,13 @@ export type PresenceMessage =
       count: number;
       anonymous: number;
     }
-  /** The sender owns these channels. The receiver should know who is there, because it takes over if the sender fails. */
-  | { type: 'follow'; channels: readonly string[] }
+  /**
+   * The sender owns these channels. The receiver should know who is there, because it takes over if the sender fails.
+   * `unconfirmed`: all subjects in these channels whose latest event the app has not accepted.
+   */
+  | { type: 'follow'; channels: readonly string[]; unconfirmed?: readonly ChannelSubjects[] }
+  /** The sender owned the slot while it was cut off from the receiver. It has told the app that these subjects are present. */
+  | { type: 'told'; slot: number; channels: readonly (ChannelSubjects & { readonly unconfirmed: readonly string[] })[] }
   /** Asks once, without a `watch`, who reads the channel through the receiver. */
   | { type: 'readers-ask'; req: number; channel: string }
   /** `others` are the names of further users, and `unnamed` is how many more there are. */
@@ -110,7 +123,11 @@ export function encodePresence(m: PresenceMessage): EncodedMessage {
     case 'roster-changed':
       return [106, m.channel, m.after, m.version, m.users.map(packUser), m.left, m.count, m.anonymous];
     case 'follow':
-      return [109, m.channels];
+      if (!m.unconfirmed?.length) return [109, m.channels];
+      return [109, m.channels, m.unconfirmed.map(({ channel, subjects }) => [channel, subjects])];
+    case 'told':
+      // older releases close the link at an unknown number, but ignore further fields, so for them this is an empty `follow`
+      return [109, [], [], m.slot, m.channels.map((item) => [item.channel, item.subjects, item.unconfirmed])];
     case 'readers-ask':
       return [107, m.req, m.channel];
     case 'readers-answer':
@@ -177,7 +194,7 @@ export function decodePresence(e: EncodedMessage): PresenceMessage {
         anonymous: uint(e[7]),
       };
     case 109:
-      return { type: 'follow', channels: list(e[1]).map(channel) };
+      return e.length > 3 ? told(e) : follow(e);
     case 107:
       return { type: 'readers-ask', req: uint(e[1]), channel: channel(e[2]) };
     case 108:
@@ -192,6 +209,26 @@ export function decodePresence(e: EncodedMessage): PresenceMessage {
     default:
       throw new MalformedFrame(`unknown presence message ${String(e[0])}`);
   }
+}
+
+function follow(e: EncodedMessage): PresenceMessage {
+  const channels = list(e[1]).map(channel);
+  if (e.length < 3) return { type: 'follow', channels };
+  return { type: 'follow', channels, unconfirmed: list(e[2]).map((item) => channelSubjects(list(item))) };
+}
+
+function told(e: EncodedMessage): PresenceMessage {
+  const items = list(e[4]).map((item) => list(item));
+  const channels = items.map((item) => ({ ...channelSubjects(item), unconfirmed: subjects(item[2]) }));
+  return { type: 'told', slot: uint(e[3]), channels };
+}
+
+function channelSubjects(item: readonly unknown[]): ChannelSubjects {
+  return { channel: channel(item[0]), subjects: subjects(item[1]) };
+}
+
+function subjects(value: unknown): string[] {
+  return list(value).map((subject) => (subject === OCCUPANCY ? OCCUPANCY : name(subject)));
 }
 
 function packUser({ user, info, state, stateAt }: PresentUser): readonly unknown[] {

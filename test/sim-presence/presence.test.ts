@@ -8,14 +8,18 @@ import { makePresenceScenario, PRESENCE_PROFILES } from '../../lib/sim/presence/
 const SEEDS = 4;
 
 for (const profile of PRESENCE_PROFILES) {
-  test.serial(`after faults of the profile "${profile}", all clients see exactly the connected users`, async (t) => {
-    await letAvaReport();
-    for (let seed = 1; seed <= SEEDS; seed++) {
-      const { violations, reportedChanges } = runPresence(makePresenceScenario(seed, profile));
-      t.deepEqual(violations.slice(0, 3), [], `npm run sim -- presence --seed ${seed} --profile ${profile}`);
-      t.true(reportedChanges > 0);
-    }
-  });
+  test.serial(
+    `after faults of the profile "${profile}", all clients and the app see exactly the connected users`,
+    async (t) => {
+      await letAvaReport();
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const { violations, reportedChanges, checkedAnswers } = runPresence(makePresenceScenario(seed, profile));
+        t.deepEqual(violations.slice(0, 3), [], `npm run sim -- presence --seed ${seed} --profile ${profile}`);
+        t.true(reportedChanges > 0);
+        if (profile === 'moves' || profile === 'deaths') t.true(checkedAnswers > 0);
+      }
+    },
+  );
 }
 
 for (const { name } of PRESENCE_MUTANTS) {

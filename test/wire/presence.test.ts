@@ -36,6 +36,14 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
     '986aa163a3762e31a3762e329194a5616c696365ac7b226e616d65223a2241227da1310591a3626f620902',
   ],
   [{ type: 'follow', channels: ['c'] }, '926d91a163'],
+  [
+    { type: 'follow', channels: ['c'], unconfirmed: [{ channel: 'c', subjects: ['', 'u'] }] },
+    '936d91a1639192a16392a0a175',
+  ],
+  [
+    { type: 'told', slot: 7, channels: [{ channel: 'c', subjects: [''], unconfirmed: ['u'] }] },
+    '956d9090079193a16391a091a175',
+  ],
   [{ type: 'readers-ask', req: 7, channel: 'c' }, '936b07a163'],
   [
     { type: 'readers-answer', req: 7, users: [alice], others: ['bob'], unnamed: 1, anonymous: 2 },
@@ -44,7 +52,7 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
 ];
 
 for (const [message, bytes] of GOLDEN) {
-  test(`the message "${message.type}" has its golden bytes, and is read back from them`, (t) => {
+  test(`the message "${message.type}" has the golden bytes ${bytes}, and is read back from them`, (t) => {
     const packed = packr.pack(encodePresence(message));
     t.is(packed.toString('hex'), bytes);
     t.deepEqual(decodePresence(packr.unpack(packed)), message);

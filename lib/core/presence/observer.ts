@@ -1,158 +1,311 @@
 /**
- * Emits presence events to this node's app, only for channels that this node owns, so no two nodes emit the same one. The
- * possible next owners of a channel follow its roster (user list) too, but emit nothing. If the owner fails, its successor
- * already knows which users the app has seen.
+ * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. The possible next
+ * owners of a channel follow its roster (user list) too, and know which of its events the app has not accepted. README.md says
+ * how the app's picture becomes right after each kind of fault.
  */
-import type { PresentMember, ServerMessage } from '../../wire/client.js';
-import type { NodeId } from '../../wire/ids.js';
+import type { PresentMember } from '../../wire/client.js';
+import type { NodeId, Slot } from '../../wire/ids.js';
+import { OCCUPANCY, type PresenceMessage } from '../../wire/presence.js';
+import { EventQueue } from './event-queue.js';
+import { ObservedChannel, type OnChange } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { PresenceEvent } from './types.js';
+import type { EventFeed, Snapshot } from './types.js';
 
-export interface ObserverPorts extends Pick<PresencePorts, 'send' | 'successorsOf' | 'nextIteration'> {
-  /** Whether this node owns the channel, and has finished taking it over. */
-  serves(channel: string): boolean;
-  hasReaders(channel: string): boolean;
+type Follow = Extract<PresenceMessage, { type: 'follow' }>;
+type Told = Extract<PresenceMessage, { type: 'told' }>;
+
+export interface ObserverPorts extends PresencePorts {
   watch(reader: RosterReader, now: number): void;
   unwatch(reader: RosterReader): void;
   /** Sends another node the roster of a channel that this node owns. */
   sendRoster(to: NodeId, channel: string, now: number): void;
-  emit(event: PresenceEvent): void;
+  /** Whether a node has reported this subject to the roster of a channel that this node owns. */
+  isReported(channel: string, subject: string): boolean;
 }
 
 export class PresenceObserver {
   readonly #ports: ObserverPorts;
-  readonly #channels = new Map<string, ObservedChannel>();
+  readonly #queues: EventQueue[] = [];
+  readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
+  /** Subjects about which the app may be wrong, and that are in no queue, each as it was last seen. */
+  readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
+  /** Channels about which the next owners need a new `follow`. */
+  readonly #toAnnounce = new Set<ObservedChannel>();
+  #served: ReadonlySet<Slot> = new Set();
+  /** Slots for which another node has spoken since the last repair. */
+  readonly #toRepair = new Set<Slot>();
+  /** Messages for the owners of lost slots. They wait for the repair, because the table may change several times. */
+  readonly #toHandOver: Told[] = [];
+  /** Those that were sent a moment ago, and may get lost with their link. */
+  #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
+  /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
+  #expectedOwners = new Set<NodeId>();
   #nextIteration = '';
+  #announceAt = 0;
+  #repairAt = Number.POSITIVE_INFINITY;
+  #snapshotAt: number;
 
-  constructor(ports: ObserverPorts) {
+  constructor(ports: ObserverPorts, now: number) {
     this.#ports = ports;
+    this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+  }
+
+  addReceiver(onWaiting: () => void): EventFeed {
+    const queue = new EventQueue({
+      serves: (slot) => this.#served.has(slot),
+      snapshotOf: (slot) => this.#snapshotOf(slot),
+      onConfirmed: (channel) => this.#toAnnounce.add(this.#find(channel)!),
+      onWaiting,
+    });
+    this.#queues.push(queue);
+    return queue;
   }
 
   /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
   observe(channel: string, emitsPresent: boolean, now: number): void {
-    if (this.#channels.has(channel)) return;
-    this.#follow(channel, emitsPresent, now);
-    for (const node of this.#ports.successorsOf(channel))
-      this.#ports.send(node, { type: 'follow', channels: [channel] });
+    if (this.#find(channel) === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent, now));
   }
 
+  // other nodes
+
   /** The owner of these channels asks this node, a possible next owner, to follow them. */
-  onFollow(channels: readonly string[], now: number): void {
+  onFollow({ channels, unconfirmed = [] }: Follow, now: number): void {
+    const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
-      const observed = this.#channels.get(channel) ?? this.#follow(channel, true, now);
+      const observed = this.#find(channel) ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      const earlier = this.#doubts.get(observed);
+      // a former owner that still asks cannot know what the app has accepted from this node
+      if (this.#served.has(observed.slot)) this.#repairSoon(now);
+      else this.#doubts.delete(observed);
+      for (const user of subjectsByChannel.get(channel) ?? []) this.#doubt(observed, earlier?.get(user) ?? { user });
     }
+  }
+
+  /** Both nodes have owned the slot at once. Where they have told the app different things, it may believe either. */
+  onTold({ slot, channels }: Told, now: number): void {
+    for (const { channel, unconfirmed } of channels) {
+      const observed = this.#find(channel) ?? this.#follow(channel, true, now);
+      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      for (const user of unconfirmed) this.#doubt(observed, { user });
+    }
+    const told = new Map(channels.map(({ channel, subjects }) => [channel, subjects]));
+    for (const observed of this.#channelsOf(slot)) {
+      const differing = new Set(told.get(observed.channel));
+      for (const subject of observed.subjects) if (!differing.delete(subject)) differing.add(subject);
+      for (const user of differing) this.#doubt(observed, { user });
+    }
+    if (this.#served.has(slot)) this.#toRepair.add(slot);
+    this.#repairSoon(now);
+  }
+
+  onPeerReset(peer: NodeId, now: number): void {
+    for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push(told);
+    this.#handedOver = this.#handedOver.filter(({ to }) => to !== peer);
+    if (this.#toHandOver.length > 0) this.#repairSoon(now);
+  }
+
+  /** The table changed, or this node gained or lost slots. */
+  onTable(now: number): void {
+    const before = this.#served;
+    this.#served = new Set(this.#ports.servedSlots());
+    for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
+    for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
+    this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
+    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    // the next owners may be other nodes now
+    for (const observed of this.#ownChannels()) this.#toAnnounce.add(observed);
+  }
+
+  #onSlotLost(slot: Slot, now: number): void {
+    this.#toRepair.delete(slot);
+    const channels = [...this.#channelsOf(slot)].map((observed) => {
+      const unconfirmed = this.#unconfirmedIn(observed);
+      for (const user of unconfirmed) this.#doubt(observed, { user });
+      for (const queue of this.#queues) queue.dropChannel(observed.channel);
+      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
+    });
+    const owner = this.#ports.ownerOf(slot);
+    if (owner === undefined) return;
+    if (!this.#expectedOwners.has(owner)) return void this.#toHandOver.push({ type: 'told', slot, channels });
+    // the last `follow` may be older than the last events
+    for (const { channel, unconfirmed: subjects } of channels) {
+      if (subjects.length > 0)
+        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
+    }
+  }
+
+  // time
+
+  nextWakeAt(): number {
+    if (this.#ports.nextIteration() !== this.#nextIteration) return 0;
+    let at = Math.min(this.#repairAt, this.#snapshotAt);
+    for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
+    return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
+  }
+
+  tick(now: number): void {
+    if (this.#ports.nextIteration() !== this.#nextIteration) this.#prepareNextOwners(now);
+    if (now >= this.#repairAt) this.#repair(now);
+    if (now >= this.#snapshotAt) {
+      this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+      for (const queue of this.#queues) queue.addSnapshots(this.#served);
+    }
+    for (const queue of this.#queues) queue.tick(now);
+    if (now >= this.#announceAt && this.#toAnnounce.size > 0) this.#announce(now);
+  }
+
+  /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
+  renew(now: number): void {
+    this.#handedOver = this.#handedOver.filter(({ until }) => now < until);
+    for (const [slot, channels] of this.#slots) {
+      const owns = this.#served.has(slot);
+      for (const [channel, observed] of channels) {
+        if (owns ? this.#isNeeded(observed) : now < observed.followedUntil) {
+          if (owns) this.#toAnnounce.add(observed);
+          continue;
+        }
+        channels.delete(channel);
+        this.#doubts.delete(observed);
+        this.#ports.unwatch(observed);
+      }
+      if (channels.size === 0) this.#slots.delete(slot);
+    }
+  }
+
+  #isNeeded(observed: ObservedChannel): boolean {
+    return !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
-  tick(now: number): void {
-    const next = this.#ports.nextIteration();
-    if (next === this.#nextIteration) return;
-    this.#nextIteration = next;
-    for (const [node, channels] of this.renew(now))
+  #prepareNextOwners(now: number): void {
+    this.#nextIteration = this.#ports.nextIteration();
+    for (const node of this.#ports.presentAndNextOwners()) this.#expectedOwners.add(node);
+    for (const observed of this.#ownChannels()) this.#toAnnounce.add(observed);
+    for (const [node, { channels }] of this.#announce(now))
       for (const channel of channels) this.#ports.sendRoster(node, channel, now);
   }
 
-  /** Asks the next owners again to follow this node's channels, and returns these by next owner. Forgets unneeded channels. */
-  renew(now: number): ReadonlyMap<NodeId, readonly string[]> {
-    const bySuccessor = new Map<NodeId, string[]>();
-    for (const [channel, observed] of this.#channels) {
-      const owns = this.#ports.serves(channel);
-      const isUnneeded = owns ? !this.#ports.hasReaders(channel) && observed.isEmpty : now >= observed.followedUntil;
-      if (isUnneeded) {
-        this.#channels.delete(channel);
-        this.#ports.unwatch(observed);
-      } else if (owns) {
-        for (const node of this.#ports.successorsOf(channel)) {
-          const channels = bySuccessor.get(node);
-          if (channels === undefined) bySuccessor.set(node, [channel]);
-          else channels.push(channel);
-        }
+  #announce(now: number): ReadonlyMap<NodeId, Follow> {
+    type Items = { channel: string; subjects: string[] }[];
+    const messages = new Map<NodeId, { type: 'follow'; channels: string[]; unconfirmed: Items }>();
+    let subjectCount = 0;
+    for (const observed of this.#toAnnounce) {
+      if (!this.#served.has(observed.slot)) continue;
+      const { channel } = observed;
+      const subjects = this.#unconfirmedIn(observed);
+      // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
+      if (this.#toRepair.has(observed.slot))
+        subjects.push(...observed.subjects.filter((subject) => !this.#ports.isReported(channel, subject)));
+      subjectCount += subjects.length;
+      for (const node of this.#ports.successorsOf(channel)) {
+        const message = messages.get(node) ?? { type: 'follow', channels: [], unconfirmed: [] };
+        message.channels.push(channel);
+        if (subjects.length > 0) message.unconfirmed.push({ channel, subjects });
+        messages.set(node, message);
       }
     }
-    for (const [node, channels] of bySuccessor) this.#ports.send(node, { type: 'follow', channels });
-    return bySuccessor;
+    this.#toAnnounce.clear();
+    this.#announceAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
+    for (const [node, message] of messages) this.#ports.send(node, message);
+    return messages;
+  }
+
+  #repairSoon(now: number): void {
+    if (this.#repairAt === Number.POSITIVE_INFINITY) this.#repairAt = now + PRESENCE_TIMES.retryMs;
+  }
+
+  /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
+  #repair(now: number): void {
+    this.#repairAt = Number.POSITIVE_INFINITY;
+    for (const told of this.#toHandOver.splice(0)) {
+      const to = this.#ports.ownerOf(told.slot) ?? this.#ports.self;
+      this.#ports.send(to, told);
+      this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
+    }
+    for (const [observed, doubts] of this.#doubts) {
+      if (!this.#served.has(observed.slot)) continue;
+      if (observed.hasCompleteList)
+        for (const member of inOrderOfEvents(observed, doubts)) this.#tell(observed, member);
+      else this.#repairSoon(now);
+    }
+    for (const queue of this.#queues) queue.addSnapshots(this.#toRepair);
+    for (const slot of this.#toRepair) for (const observed of this.#channelsOf(slot)) this.#toAnnounce.add(observed);
+    this.#toRepair.clear();
+  }
+
+  // events
+
+  readonly #onChange: OnChange = (observed, member, isInFirstList) => {
+    if (this.#served.has(observed.slot)) this.#tell(observed, member);
+    // until the owner says that the app has accepted the event
+    else if (!isInFirstList) this.#doubt(observed, member);
+  };
+
+  #tell(observed: ObservedChannel, member: PresentMember): void {
+    const { channel, slot } = observed;
+    const doubts = this.#doubts.get(observed);
+    const isCorrection = doubts?.delete(member.user) ?? false;
+    if (doubts?.size === 0) this.#doubts.delete(observed);
+    this.#toAnnounce.add(observed);
+    const event = observed.eventAbout(member);
+    if (event === null) return;
+    const told = { event, slot, time: this.#ports.wallNow(), channel, subject: member.user };
+    for (const queue of this.#queues) queue.add(told, isCorrection);
+  }
+
+  #doubt(observed: ObservedChannel, member: PresentMember): void {
+    const doubts = this.#doubts.get(observed) ?? new Map<string, PresentMember>();
+    if (!doubts.has(member.user)) this.#doubts.set(observed, doubts.set(member.user, member));
+  }
+
+  #unconfirmedIn(observed: ObservedChannel): string[] {
+    const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
+    return [...new Set([...(this.#doubts.get(observed)?.keys() ?? []), ...queued])];
+  }
+
+  #snapshotOf(slot: Slot): Snapshot {
+    const [connected, occupied, joined]: [string[], string[], { channel: string; user: string }[]] = [[], [], []];
+    for (const observed of this.#channelsOf(slot)) {
+      for (const user of observed.subjects) {
+        const event = observed.eventAbout({ user });
+        if (event?.type === 'connect') connected.push(user);
+        else if (event?.type === 'occupied') occupied.push(event.channel);
+        else if (event?.type === 'join') joined.push({ channel: event.channel, user });
+      }
+    }
+    return { slot, connected, occupied, joined };
+  }
+
+  // channels
+
+  #find(channel: string): ObservedChannel | undefined {
+    return this.#slots.get(this.#ports.slotOf(channel))?.get(channel);
+  }
+
+  #channelsOf(slot: Slot): Iterable<ObservedChannel> {
+    return this.#slots.get(slot)?.values() ?? [];
+  }
+
+  #ownChannels(): ObservedChannel[] {
+    return [...this.#served].flatMap((slot) => [...this.#channelsOf(slot)]);
   }
 
   #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {
-    const emit = (event: PresenceEvent): void => {
-      if (this.#ports.serves(channel)) this.#ports.emit(event);
-    };
-    const observed = new ObservedChannel(channel, !emitsPresent, emit);
-    this.#channels.set(channel, observed);
+    const slot = this.#ports.slotOf(channel);
+    const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#onChange);
+    this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
     this.#ports.watch(observed, now);
     return observed;
   }
 }
 
-/** One channel, and the users that the app knows. */
-class ObservedChannel implements RosterReader {
-  readonly channel: string;
-  /** Messages to a reader go to its session, so here they come to `send`. */
-  readonly session = this;
-  /** If another node owns the channel, this one follows it until then, unless the owner asks again. */
-  followedUntil = 0;
-  readonly #emit: (event: PresenceEvent) => void;
-  readonly #members = new Map<string, PresentMember>();
-  #isOccupied = false;
-  /** True until the first list has come, if its users were there before the app asked for events. */
-  #isSilent: boolean;
-
-  constructor(channel: string, isSilent: boolean, emit: (event: PresenceEvent) => void) {
-    this.channel = channel;
-    this.#isSilent = isSilent;
-    this.#emit = emit;
-  }
-
-  get isEmpty(): boolean {
-    return !this.#isOccupied;
-  }
-
-  send(m: ServerMessage): void {
-    if (m.type === 'members') {
-      // `members` is null if there are too many
-      const present = new Set(m.members?.map(({ user }) => user));
-      const left =
-        m.complete && m.members !== null ? [...this.#members.keys()].filter((user) => !present.has(user)) : [];
-      this.#apply(m.members ?? [], left, m.count + m.anonymous);
-      this.#isSilent = false;
-    } else if (m.type === 'members-changed') {
-      this.#apply([...m.joined, ...m.updated], m.left, m.count + m.anonymous);
-    }
-  }
-
-  #apply(present: readonly PresentMember[], left: readonly string[], readers: number): void {
-    const isOccupied = readers > 0;
-    const { channel } = this;
-    if (isOccupied && !this.#isOccupied) this.#emitUnlessSilent({ type: 'occupied', channel });
-    for (const member of present) {
-      const isNew = !this.#members.has(member.user);
-      this.#members.set(member.user, member);
-      if (isNew) this.#emitUnlessSilent(this.#eventOf(member, true));
-    }
-    for (const user of left) {
-      const member = this.#members.get(user);
-      if (member !== undefined) this.#emitUnlessSilent(this.#eventOf(member, false));
-      this.#members.delete(user);
-    }
-    if (!isOccupied && this.#isOccupied) this.#emitUnlessSilent({ type: 'vacated', channel });
-    this.#isOccupied = isOccupied;
-  }
-
-  #eventOf(member: PresentMember, isJoin: boolean): PresenceEvent {
-    const { channel } = this;
-    // all clients of a user read the channel `@user`, so whoever joins it has connected
-    if (channel !== `@${member.user}`) return { type: isJoin ? 'join' : 'leave', channel, ...member };
-    const { user, info } = member;
-    return { type: isJoin ? 'connect' : 'disconnect', user, ...(info === undefined ? {} : { info }) };
-  }
-
-  #emitUnlessSilent(event: PresenceEvent): void {
-    if (this.#isSilent) return;
-    // for `@user`, `connect` and `disconnect` replace these
-    if ((event.type === 'occupied' || event.type === 'vacated') && this.channel.startsWith('@')) return;
-    this.#emit(event);
-  }
+/** `occupied` comes before the joins, and `vacated` after the leaves. */
+function inOrderOfEvents(observed: ObservedChannel, doubts: ReadonlyMap<string, PresentMember>): PresentMember[] {
+  const users = [...doubts.values()].filter(({ user }) => user !== OCCUPANCY);
+  if (!doubts.has(OCCUPANCY)) return users;
+  return observed.isEmpty ? [...users, { user: OCCUPANCY }] : [{ user: OCCUPANCY }, ...users];
 }

@@ -12,6 +12,7 @@ export interface PresencePorts {
   ownerOf(slot: Slot): NodeId | undefined;
   /** Whether this node owns the slot, and has finished taking it over. */
   serves(slot: Slot): boolean;
+  servedSlots(): readonly Slot[];
   /** False if the option `channels` turns presence off for this channel. */
   hasPresence(channel: string): boolean;
   /** All readers that this node serves: clients and other nodes. */
@@ -26,7 +27,11 @@ export interface PresencePorts {
   successorsOf(channel: string): readonly NodeId[];
   /** The iteration of the next table; '' if no node is joining or leaving. */
   nextIteration(): string;
-  /** Other nodes that may have clients. */
+  /** The live nodes in the table, and those that the next table adds. */
+  presentAndNextOwners(): readonly NodeId[];
+  /** All other live nodes. Those that join or leave have clients too. */
   peers(): readonly NodeId[];
+  /** False until this node knows the other nodes of its cluster. */
+  hasJoined(): boolean;
   wallNow(): number;
 }

@@ -8,14 +8,15 @@ import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
 import { SessionReader } from '../session/session.js';
 import { LocalReaders } from './local-readers.js';
-import { PresenceObserver } from './observer.js';
+import { type ObserverPorts, PresenceObserver } from './observer.js';
 import type { PresencePorts } from './ports.js';
 import { PresenceQueries } from './presence-queries.js';
 import { ReaderStates } from './reader-states.js';
+import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { NodeReaders, PresenceEvent, PresenceResult } from './types.js';
+import type { EventFeed, NodeReaders, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -42,24 +43,39 @@ export class ChannelPresence {
     this.#ports = { ...ports, send };
     this.#states = new ReaderStates(() => ports.wallNow());
     this.#rosters = new Rosters(this.#ports);
-    this.#views = new RosterViews(this.#ports);
     this.#queries = new PresenceQueries(this.#ports, (channel) => this.#describeReaders(channel));
+    this.#views = new RosterViews(this.#ports, this.#queries);
   }
 
   // the app and the clients of this node
 
-  /** Emits an event whenever a user joins or leaves a channel that this node owns. Users already there cause no `join`. */
-  observe(emit: (event: PresenceEvent) => void, now: number): void {
-    const { send, successorsOf, nextIteration, hasReaders } = this.#ports;
-    this.#observer = new PresenceObserver({
-      ...{ send, successorsOf, nextIteration, hasReaders, emit },
-      serves: (channel) => this.#serves(channel),
-      watch: (reader, at) => this.#views.watch(reader, '', at),
+  /** A receiver that accepts everything at once. */
+  observe(emit: (event: PresenceEvent, slot: number) => void, now: number, onSnapshot?: (one: Snapshot) => void): void {
+    const feed = this.openFeed(() => {
+      for (let batch = feed.next(); batch !== null; batch = feed.next()) {
+        for (const { event, slot } of batch.events) emit(event, slot);
+        for (const snapshot of batch.snapshots) onSnapshot?.(snapshot);
+        feed.settle('accepted', now);
+      }
+    }, now);
+  }
+
+  /** Adds a receiver for the events of the channels that this node owns. Users already there cause no `join`. */
+  openFeed(onWaiting: () => void, now: number): EventFeed {
+    if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
+    const ports: ObserverPorts = {
+      ...this.#ports,
+      watch: (reader, at) => this.#views.watch(reader, ANY_LIST, at),
       unwatch: (reader) => this.#views.unwatch(reader),
       sendRoster: (to, channel, at) => this.#rosters.onWatch(to, { channel, version: '' }, at),
-    });
+      isReported: (channel, subject) => this.#rosters.isReported(channel, subject),
+    };
+    this.#observer = new PresenceObserver(ports, now);
+    const feed = this.#observer.addReceiver(onWaiting);
+    this.#observer.onTable(now);
     this.#observeAll(false, now);
     this.#handleToSelf(now);
+    return feed;
   }
 
   /** A client has subscribed to the channel. Ignores hidden ones: the app itself, and polls that do not wait. */
@@ -117,7 +133,7 @@ export class ChannelPresence {
   }
 
   expireQueries(): void {
-    this.#queries.tick(Number.POSITIVE_INFINITY);
+    this.#queries.expireAll();
   }
 
   #describeReaders(channel: string): NodeReaders {
@@ -150,13 +166,15 @@ export class ChannelPresence {
   /** The link broke, or a new one opened. */
   onPeerReset(peer: NodeId, now: number): void {
     this.#rosters.onPeerReset(peer, now);
-    this.#queries.onPeerReset(peer);
+    this.#queries.onPeerReset(peer, now);
+    this.#observer?.onPeerReset(peer, now);
   }
 
   /** The table changed, or this node gained or lost slots. */
   onTable(now: number): void {
     this.#rosters.onTable(now);
     this.#views.onTable(now);
+    this.#observer?.onTable(now);
     // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
     this.#observeAll(true, now);
     this.#handleToSelf(now);
@@ -179,12 +197,11 @@ export class ChannelPresence {
     const hasWork = this.#toReport.size > 0 || this.#rosters.isPending || this.#views.isPending;
     const isUsed = this.#observer !== null || this.#localReaders.size + this.#rosters.size + this.#views.size > 0;
     const at = hasWork ? this.#nextBatchAt : isUsed ? this.#renewAt : Number.POSITIVE_INFINITY;
-    return Math.min(at, this.#queries.nextWakeAt());
+    return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
   }
 
   tick(now: number): void {
     this.#queries.tick(now);
-    this.#observer?.tick(now);
     if (now >= this.#renewAt) this.#renew(now);
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
@@ -193,6 +210,8 @@ export class ChannelPresence {
       this.#rosters.tick(now);
       this.#views.tick(now);
     }
+    this.#handleToSelf(now);
+    this.#observer?.tick(now);
     this.#handleToSelf(now);
   }
 
@@ -225,7 +244,9 @@ export class ChannelPresence {
       case 'roster-changed':
         return this.#views.onMessage(from, m, now);
       case 'follow':
-        return this.#observer?.onFollow(m.channels, now);
+        return this.#observer?.onFollow(m, now);
+      case 'told':
+        return this.#observer?.onTold(m, now);
       case 'readers-ask':
         return this.#queries.onAsk(from, m.req, m.channel);
       case 'readers-answer':

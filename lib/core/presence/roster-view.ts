@@ -5,6 +5,7 @@
 import type { PresentMember, ServerMessage } from '../../wire/client.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import type { PresenceResult } from './types.js';
 
 type RosterMessage = Extract<PresenceMessage, { type: 'roster' }>;
 type RosterChanges = Extract<PresenceMessage, { type: 'roster-changed' }>;
@@ -22,6 +23,9 @@ const UNCACHED_MEMBERS_MAX = 16;
 /** The last character in the version of an incomplete list. */
 const INCOMPLETE_SUFFIX = '?';
 
+/** As the version that a reader knows: it also takes a first list that lacks users who are there. */
+export const ANY_LIST = INCOMPLETE_SUFFIX;
+
 export class RosterView {
   readonly channel: string;
   /** Version of the owner's roster; '' before there is one. */
@@ -36,6 +40,11 @@ export class RosterView {
   #anonymous = 0;
   /** The owner's list is complete: all nodes with readers have reported. */
   #isSettled = false;
+  /**
+   * Whether the list is good enough to be a client's first one, which must not say "nobody" if the owner just does not know yet.
+   * An unsettled list is good enough once it has all readers that the nodes named when they were asked directly.
+   */
+  #firstList: 'unchecked' | 'asking' | PresenceResult | 'good' = 'unchecked';
   /** The message for new clients, created once for all of them. */
   #listMessage: Members | null = null;
 
@@ -45,6 +54,29 @@ export class RosterView {
 
   get isUnused(): boolean {
     return this.#readers.size === 0;
+  }
+
+  /** Returns true, once, if clients wait for their first list and the nodes should be asked directly. */
+  takeNeedToAsk(): boolean {
+    if (this.#firstList !== 'unchecked' || this.version === '' || ![...this.#readers.values()].includes(''))
+      return false;
+    this.#firstList = 'asking';
+    return true;
+  }
+
+  onNodesAnswered(readers: PresenceResult): void {
+    if (this.#firstList === 'asking') this.#firstList = readers;
+    this.#checkFirstList();
+  }
+
+  #checkFirstList(): void {
+    const expected = this.#firstList;
+    if (typeof expected === 'string') return;
+    const hasUsers =
+      this.#count >= expected.count && expected.members.every(({ user }) => this.#users?.has(user) ?? true);
+    if (!hasUsers || this.#anonymous < expected.anonymous) return;
+    this.#firstList = 'good';
+    this.#sendList(this.#readersWhere((listVersion) => listVersion === ''));
   }
 
   /** `knownVersion`: of the list that the client already has; '' for none. */
@@ -62,6 +94,7 @@ export class RosterView {
     const isFirst = this.version === '';
     this.version = version;
     this.#isSettled = settled;
+    if (settled) this.#firstList = 'good';
     if (isFirst || users === null || oldUsers === null) {
       this.#listMessage = null;
       this.#users = users && new Map(users.map((member) => [member.user, member]));
@@ -72,7 +105,7 @@ export class RosterView {
     const left = settled ? [...oldUsers.keys()].filter((user) => !listed.has(user)) : [];
     // until all nodes have reported, users who are not named may still be there
     this.#apply(users, left, count, settled ? anonymous : Math.max(anonymous, this.#anonymous));
-    if (!settled) return;
+    if (!settled) return this.#checkFirstList();
     const lacksCompleteList = (listVersion: string) => listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX);
     this.#sendList(this.#readersWhere(lacksCompleteList));
   }
@@ -82,6 +115,7 @@ export class RosterView {
     if (after !== this.version) return false;
     this.version = version;
     this.#apply(users, left, count, anonymous);
+    this.#checkFirstList();
     return true;
   }
 
@@ -113,7 +147,7 @@ export class RosterView {
       left: gone,
       ...counts,
     };
-    for (const reader of this.#readers.keys()) reader.session.send(message);
+    for (const [reader, listVersion] of this.#readers) if (listVersion !== '') reader.session.send(message);
   }
 
   get #clientVersion(): string {
@@ -124,7 +158,8 @@ export class RosterView {
     return [...this.#readers].filter(([, listVersion]) => matches(listVersion)).map(([reader]) => reader);
   }
 
-  #sendList(readers: readonly RosterReader[]): void {
+  #sendList(candidates: readonly RosterReader[]): void {
+    const readers = candidates.filter((reader) => this.#firstList === 'good' || this.#readers.get(reader) !== '');
     if (readers.length === 0) return;
     const version = this.#clientVersion;
     this.#listMessage ??= {

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
 import type { PresencePorts } from './ports.js';
+import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
 
@@ -9,14 +10,16 @@ type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>
 
 export class RosterViews {
   readonly #ports: PresencePorts;
+  readonly #queries: PresenceQueries;
   readonly #views = new Map<string, RosterView>();
   /** Views whose owner has not answered, and when to ask the owner again. */
   readonly #unanswered = new Map<RosterView, number>();
   /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
   #unused = new Set<RosterView>();
 
-  constructor(ports: PresencePorts) {
+  constructor(ports: PresencePorts, queries: PresenceQueries) {
     this.#ports = ports;
+    this.#queries = queries;
   }
 
   get size(): number {
@@ -37,6 +40,13 @@ export class RosterViews {
     }
     this.#unused.delete(view);
     view.add(reader, knownVersion);
+    this.#askNodesIfNeeded(view, now);
+  }
+
+  /** If there is no answer, the clients get their first list when the roster has settled. */
+  #askNodesIfNeeded(view: RosterView, now: number): void {
+    if (!view.takeNeedToAsk()) return;
+    this.#queries.ask(view.channel, (result) => void (result.ok && view.onNodesAnswered(result.value)), now);
   }
 
   unwatch(reader: RosterReader): void {
@@ -45,12 +55,16 @@ export class RosterViews {
 
   onMessage(from: NodeId, m: FromOwner, now: number): void {
     const view = this.#views.get(m.channel);
-    // the first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet
-    if (view === undefined || (this.#ownerOf(view) !== from && view.version !== '')) return;
+    if (view === undefined) return;
+    const isFromOwner = this.#ownerOf(view) === from;
+    // The first roster may come from any node: if this node will soon own the channel, it may not know the current owner yet.
+    // A former owner is heard until the new one has sent its roster, because it may still tell the app of changes.
+    if (!isFromOwner && view.version !== '' && view.owner !== from) return;
     if (m.type === 'roster') {
       view.owner = from;
       view.onRoster(m);
-      this.#unanswered.delete(view);
+      if (isFromOwner) this.#unanswered.delete(view);
+      this.#askNodesIfNeeded(view, now);
     } else if (!view.onChanges(m)) this.#ask(view, now);
   }
 

@@ -5,7 +5,7 @@
  */
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
 import { PRESENCE_TIMES } from './times.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
@@ -79,6 +79,11 @@ export class Roster {
   /** The version of a node's last report; 0 if there is none. */
   reportVersionOf(node: NodeId): number {
     return this.#sources.get(node)?.version ?? 0;
+  }
+
+  /** Whether a node has reported this user, or with `OCCUPANCY` any reader. */
+  isReported(subject: string): boolean {
+    return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous > 0 : this.#users.has(subject);
   }
 
   /** Returns false if an earlier report is missing. */

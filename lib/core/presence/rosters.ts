@@ -41,6 +41,10 @@ export class Rosters {
     this.#pending.add(roster);
   }
 
+  isReported(channel: string, subject: string): boolean {
+    return this.#rosters.get(channel)?.isReported(subject) ?? false;
+  }
+
   onUnwatch(from: NodeId, channel: string): void {
     this.#rosters.get(channel)?.watchers.delete(from);
   }

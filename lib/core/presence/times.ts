@@ -20,4 +20,15 @@ export const PRESENCE_TIMES = {
   leaseMs: 16_000,
   /** A request without an answer is repeated after this time. */
   retryMs: 500,
+  /** A question about who reads a channel fails if a live node has not answered after this time. */
+  queryMs: 5_000,
+  /** The app is told what it may have missed when the table has not changed for this long, so after `settleMs`. */
+  repairMs: 3_500,
+  /** How often the app gets a snapshot of each slot even if no node has noticed a fault. */
+  snapshotMs: 300_000,
+  /** The pause before something that the app refused is offered again. It doubles with each refusal. */
+  refusedMs: 1_000,
+  snapshotPauseMaxMs: 60_000,
+  /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
+  announcePerUserMs: 0.05,
 } as const;

@@ -34,3 +34,35 @@ export interface ChannelEvent {
 }
 
 export type PresenceEvent = UserEvent | MemberEvent | ChannelEvent;
+
+/** Everyone in the channels of one slot. It replaces what the app has learnt from earlier events of this slot. */
+export interface Snapshot {
+  readonly slot: number;
+  readonly connected: readonly string[];
+  readonly occupied: readonly string[];
+  readonly joined: readonly { readonly channel: string; readonly user: string }[];
+}
+
+/** `slot`: of the event's channel, which for `connect` and `disconnect` is `@user`. `time`: in milliseconds since 1970. */
+export interface SlotEvent {
+  readonly event: PresenceEvent;
+  readonly slot: number;
+  readonly time: number;
+}
+
+/** Has either events or snapshots. */
+export interface EventBatch {
+  readonly events: readonly SlotEvent[];
+  readonly snapshots: readonly Snapshot[];
+}
+
+/** `refused`: the app objects to something in the batch. `failed`: it did not answer, or may accept the same batch later. */
+export type BatchOutcome = 'accepted' | 'refused' | 'failed';
+
+/** How a receiver takes its events from the core. */
+export interface EventFeed {
+  /** null if nothing waits. A batch that failed comes again as the same object, unless some of it is outdated. */
+  next(): EventBatch | null;
+  /** Call it once after each batch. */
+  settle(outcome: BatchOutcome, now: number): void;
+}

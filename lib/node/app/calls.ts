@@ -78,7 +78,11 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     if (!this.#wantsPresence || core === this.#observedCore) return;
     this.#observedCore = core;
     // listeners may call the core, but not from within its callbacks
-    core.observePresence((event) => void setImmediate(() => (this as EventEmitter).emit(event.type, event)), now());
+    core.observePresence(
+      (event, slot) => void setImmediate(() => (this as EventEmitter).emit(event.type, event, slot)),
+      now(),
+      (snapshot) => void setImmediate(() => this.emit('snapshot', snapshot)),
+    );
     requestFlush();
   }
 

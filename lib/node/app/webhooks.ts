@@ -1,121 +1,118 @@
 /**
  * Sends events about users and channels to apps in other languages: as JSON to one URL, signed as described at
- * https://www.standardwebhooks.com. It sends one request at a time, so events arrive in order. A request that may
- * succeed later is repeated, so an event may arrive twice. While many events wait, a join and the leave after it are both
- * dropped, so a user who comes and goes all the time does not delay the events of others.
+ * https://www.standardwebhooks.com. It sends one request at a time. The core decides what is sent, and what is sent again.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { NodeOptions } from '../../config/options.js';
-import type { PresenceEvent } from '../../core/presence/types.js';
-import { LIMITS } from '../../wire/limits.js';
-import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
+import type { NodeCore } from '../../core/api.js';
+import type { BatchOutcome, EventBatch, EventFeed } from '../../core/presence/types.js';
+import type { NodeEvents } from '../events.js';
+import type { NodeContext } from '../node-context.js';
 
 const ANSWER_TIMEOUT_MS = 10_000;
 const FIRST_RETRY_DELAY_MS = 500;
-const RETRY_DELAY_MAX_MS = 60_000;
-/** Secrets with this prefix are decoded from base64, as the standard says; others are used as they are. */
-const ENCODED_SECRET = /^whsec_/;
+const RETRY_DELAY_MAX_MS = 5_000;
+/** These statuses object to the content of a request, so the same request would get them again. */
+const REFUSALS: ReadonlySet<number> = new Set([400, 413, 422]);
+const SECRET_PREFIX = 'whsec_';
+const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-type TimedEvent = PresenceEvent & { readonly time: number };
-
-/** What an event is about. Events about one subject alternate (`join`, `leave`, `join` …), so two successive ones cancel out. */
-const SUBJECT_KINDS: Readonly<Record<PresenceEvent['type'], string>> = {
-  connect: 'user',
-  disconnect: 'user',
-  join: 'reader',
-  leave: 'reader',
-  occupied: 'channel',
-  vacated: 'channel',
-};
+interface Request {
+  readonly batch: EventBatch;
+  readonly id: string;
+  readonly body: string;
+}
 
 export class Webhooks {
   readonly #node: EventEmitter<NodeEvents>;
+  readonly #context: () => NodeContext;
   readonly #url: string;
-  readonly #keys: readonly Buffer[];
-  readonly #queue = new Set<TimedEvent>();
-  /** The latest waiting event about each subject. */
-  readonly #latest = new Map<string, TimedEvent>();
-  #dropped = 0;
+  /** Each is a list of keys to sign with. The first is used, and the second if the app does not accept that. */
+  #keyLists: readonly (readonly Buffer[])[];
+  /** Added to warnings, if the secret may be why the app does not accept a request. */
+  readonly #secretHint: string;
+  #core: NodeCore | null = null;
+  #feed!: EventFeed;
+  /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
+  readonly #isFailing = { events: false, snapshots: false };
   #isSending = false;
   #isClosed = false;
 
-  constructor(node: EventEmitter<NodeEvents>, { eventsUrl, eventsSecret }: NodeOptions) {
+  constructor(node: EventEmitter<NodeEvents>, { eventsUrl, eventsSecret }: NodeOptions, context: () => NodeContext) {
     this.#node = node;
+    this.#context = context;
     this.#url = eventsUrl;
-    this.#keys = eventsSecret.map((secret) => {
-      return ENCODED_SECRET.test(secret) ? Buffer.from(secret.slice('whsec_'.length), 'base64') : Buffer.from(secret);
-    });
-    const add = (event: PresenceEvent): void => this.#add(event);
-    for (const name of PRESENCE_EVENTS) (node as EventEmitter).on(name, add);
+    this.#keyLists = keyListsOf(eventsSecret);
+    this.#secretHint = eventsSecret.some((secret) => BASE64.test(withoutPrefix(secret)))
+      ? ''
+      : '; libraries for Standard Webhooks need an --events-secret such as whsec_$(openssl rand -base64 32)';
+    node.on('state', () => this.#observe());
     node.once('closed', () => {
       this.#isClosed = true;
     });
   }
 
-  #add(event: PresenceEvent): void {
-    const subject = subjectOf(event);
-    const latest = this.#latest.get(subject);
-    // if a full request of events is waiting, drop this event together with the one that it cancels
-    if (this.#queue.size >= LIMITS.webhookEventsPerRequestMax && latest !== undefined && latest.type !== event.type)
-      return this.#remove(latest);
-    // after a long outage the app should get the newest events
-    if (this.#queue.size >= LIMITS.webhookQueueMax) {
-      const [oldest] = this.#queue;
-      this.#remove(oldest!);
-      this.#dropped++;
-    }
-    const timed = { ...event, time: Date.now() };
-    this.#queue.add(timed);
-    this.#latest.set(subject, timed);
-    if (!this.#isSending) void this.#sendAll();
-  }
-
-  #remove(event: TimedEvent): void {
-    this.#queue.delete(event);
-    const subject = subjectOf(event);
-    if (this.#latest.get(subject) === event) this.#latest.delete(subject);
+  #observe(): void {
+    const { core, now, requestFlush } = this.#context();
+    // a node that had to start again has a new core
+    if (core === this.#core) return;
+    this.#core = core;
+    this.#feed = core.openEventFeed(() => void (this.#isSending || this.#sendAll()), now());
+    requestFlush();
   }
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    // collect events that happen together
-    await new Promise((resolve) => setImmediate(resolve));
-    while (this.#queue.size > 0) {
-      const next = [...this.#queue].slice(0, LIMITS.webhookEventsPerRequestMax);
-      for (const event of next) this.#remove(event);
-      await this.#deliver(next);
+    // the core must return first, and events that happen together are sent together
+    await nextTurn();
+    let request: Request | undefined;
+    for (let waitMs = FIRST_RETRY_DELAY_MS; ; ) {
+      const feed = this.#feed;
+      const batch = feed.next();
+      if (batch === null) break;
+      if (request?.batch !== batch) request = requestOf(batch);
+      const outcome = await this.#deliver(request);
+      feed.settle(outcome, this.#context().now());
+      this.#context().requestFlush();
+      if (outcome !== 'accepted' && this.#isClosed) break;
+      if (outcome === 'failed' && batch.events.length > 0) {
+        await pause(waitMs * (0.5 + Math.random() / 2), undefined, { ref: false });
+        waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS);
+      } else waitMs = FIRST_RETRY_DELAY_MS;
     }
     this.#isSending = false;
   }
 
-  async #deliver(events: readonly TimedEvent[]): Promise<void> {
-    const id = `msg_${randomBytes(12).toString('base64url')}`;
-    const body = JSON.stringify({ events });
-    for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
-      const failure = await this.#post(id, body);
-      if (failure === null) break;
-      // if the app refuses one event, it must still get the others
-      if (failure.isFinal) {
-        if (events.length > 1) for (const event of events) await this.#deliver([event]);
-        else this.#warn(`${this.#url} refused an event, which was dropped: ${failure.text}`);
-        break;
-      }
-      // a node that has stopped does not retry
-      if (this.#isClosed) return;
-      if (waitMs === FIRST_RETRY_DELAY_MS)
-        this.#warn(`could not send events to ${this.#url}, will retry: ${failure.text}`);
-      await new Promise((resolve) => setTimeout(resolve, waitMs * (0.5 + Math.random() / 2)).unref());
-    }
-    if (this.#dropped === 0) return;
-    this.#warn(`${this.#dropped} events were dropped because ${this.#url} did not accept them in time`);
-    this.#dropped = 0;
+  async #deliver(request: Request): Promise<BatchOutcome> {
+    const kind = request.batch.events.length > 0 ? 'events' : 'snapshots';
+    const status = await this.#postSigned(request).catch(({ message, cause }: Error) => {
+      return cause instanceof Error ? cause.message : message;
+    });
+    const wasFailing = this.#isFailing[kind];
+    this.#isFailing[kind] = typeof status === 'string' || !isOk(status);
+    if (!this.#isFailing[kind]) return 'accepted';
+    const why = typeof status === 'string' ? status : `the answer was ${status}${status < 500 ? this.#secretHint : ''}`;
+    if (!wasFailing) this.#node.emit('warning', `could not send ${kind} to ${this.#url}, will retry: ${why}`, false);
+    return typeof status === 'number' && REFUSALS.has(status) ? 'refused' : 'failed';
   }
 
-  /** Resolves with the failure, or with null if the app accepted the events. `isFinal`: a retry would be refused too. */
-  async #post(id: string, body: string): Promise<{ readonly text: string; readonly isFinal: boolean } | null> {
+  /** Resolves with the status of the answer. */
+  async #postSigned(request: Request): Promise<number> {
+    const [keys, otherKeys] = this.#keyLists as [readonly Buffer[], (readonly Buffer[])?];
+    const status = await this.#post(request, keys);
+    if (otherKeys === undefined) return status;
+    // an app that accepts the longer list of signatures never needs the shorter one
+    if (isOk(status) && keys.length > otherKeys.length) this.#keyLists = [keys];
+    if (status < 400 || status >= 500 || !isOk(await this.#post(request, otherKeys))) return status;
+    this.#keyLists = [otherKeys, keys];
+    return 200;
+  }
+
+  async #post({ id, body }: Request, keys: readonly Buffer[]): Promise<number> {
     const timestamp = String(Math.floor(Date.now() / 1_000));
-    const signatures = this.#keys.map((key) => {
+    const signatures = keys.map((key) => {
       return `v1,${createHmac('sha256', key).update(`${id}.${timestamp}.${body}`).digest('base64')}`;
     });
     const headers = {
@@ -124,25 +121,35 @@ export class Webhooks {
       'webhook-timestamp': timestamp,
       'webhook-signature': signatures.join(' '),
     };
-    try {
-      const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
-      const response = await fetch(this.#url, { method: 'POST', headers, body, redirect: 'error', signal });
-      await response.body?.cancel();
-      const { ok, status } = response;
-      const isFinal = status === 400 || status === 413 || status === 422;
-      return ok ? null : { text: `the answer was ${status}`, isFinal };
-    } catch (error) {
-      const { message, cause } = error as Error;
-      return { text: cause instanceof Error ? cause.message : message, isFinal: false };
-    }
-  }
-
-  #warn(text: string): void {
-    this.#node.emit('warning', text, false);
+    const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const response = await fetch(this.#url, { method: 'POST', headers, body, redirect: 'error', signal });
+    await response.body?.cancel();
+    return response.status;
   }
 }
 
-function subjectOf(event: PresenceEvent): string {
-  const { user = '', channel = '' } = event as { readonly user?: string; readonly channel?: string };
-  return JSON.stringify([SUBJECT_KINDS[event.type], user, channel]);
+function isOk(status: number): boolean {
+  return status >= 200 && status < 300;
+}
+
+/** Snapshots are not among `events`, so that an app which does not know them finds nothing to do. */
+function requestOf(batch: EventBatch): Request {
+  const events = batch.events.map(({ event, slot, time }) => ({ ...event, time, slot }));
+  const body = JSON.stringify(events.length > 0 ? { events } : { events, snapshots: batch.snapshots });
+  return { batch, id: `msg_${randomBytes(12).toString('base64url')}`, body };
+}
+
+function withoutPrefix(secret: string): string {
+  return secret.startsWith(SECRET_PREFIX) ? secret.slice(SECRET_PREFIX.length) : secret;
+}
+
+/**
+ * A secret with the prefix is base64, and any other is the key itself. But libraries decode those too, so a secret that looks like
+ * base64, as hex does, gets a second signature. An app that compares the whole header needs the list without these.
+ */
+function keyListsOf(secrets: readonly string[]): Buffer[][] {
+  const decode = (secret: string): Buffer => Buffer.from(withoutPrefix(secret), 'base64');
+  const keys = secrets.map((secret) => (secret.startsWith(SECRET_PREFIX) ? decode(secret) : Buffer.from(secret)));
+  const decoded = secrets.filter((secret) => BASE64.test(secret)).map(decode);
+  return decoded.length === 0 ? [keys] : [[...keys, ...decoded], keys];
 }

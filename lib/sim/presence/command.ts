@@ -12,12 +12,13 @@ export async function presenceCommand(options: SimOptions, print: (line: string)
   const profiles = PRESENCE_PROFILES.filter((profile) => options.profile === undefined || profile === options.profile);
   if (profiles.length === 0)
     throw new Error(`unknown profile ${options.profile}; known are ${PRESENCE_PROFILES.join(', ')}`);
-  let reportedChanges = 0;
+  let [reportedChanges, checkedAnswers] = [0, 0];
   for (let seed = first; seed <= last; seed++) {
     for (const profile of profiles) {
       const scenario = makePresenceScenario(seed, profile);
       const outcome = runPresence(scenario, options.trace ? print : undefined);
       reportedChanges += outcome.reportedChanges;
+      checkedAnswers += outcome.checkedAnswers;
       if (outcome.violations.length === 0) continue;
       for (const fault of scenario.faults) print(`  ${describeFault(fault)}`);
       for (const { rule, what } of outcome.violations.slice(0, 5)) print(`${rule}: ${what}`);
@@ -26,6 +27,8 @@ export async function presenceCommand(options: SimOptions, print: (line: string)
     }
   }
   const runs = `${last - first + 1} seeds of ${profiles.join(', ')}`;
-  print(`${runs}: all clients see the right users; ${reportedChanges} changes were reported`);
+  print(
+    `${runs}: all clients and the app see the right users; ${reportedChanges} changes were reported, ${checkedAnswers} newcomers answered`,
+  );
   return true;
 }

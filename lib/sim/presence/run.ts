@@ -1,22 +1,36 @@
 /**
- * Tests presence with the real node core and client core during crashes, partitions and handovers. At the end each client must
- * see exactly the connected users. If no client leaves during a run, no client may be notified that one left.
+ * Tests presence with the real node core and client core during crashes, partitions and handovers. At the end each client, and
+ * the app, must see exactly the connected users. If no client leaves the room during a run, no client may be notified that one left.
  */
 import { CHANNELS_DEFAULTS } from '../../core/channel/options.js';
 import { TIMINGS } from '../../core/membership/options.js';
-import type { PresenceEvent } from '../../core/presence/types.js';
 import { type ClientPlan, ClientProgram, type ClientWorld } from '../delivery/client-program.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
-import type { PresenceScenario } from './scenario.js';
+import { SeededRandom } from '../world-random.js';
+import { SimulatedApp } from './app.js';
+import { callNode } from './call-node.js';
+import { Newcomers } from './newcomers.js';
+import { OnlinePicture } from './online-picture.js';
+import { type PresenceScenario, ROOM } from './scenario.js';
 
 /**
  * `crash`: an error was thrown, or a node sent an invalid frame. `flicker`: clients were notified that a user joined or left,
- * although none did.
+ * although none did. `wrong events`: an app that only applies events ends with a wrong picture. `wrong picture`: so does one that
+ * applies snapshots too. `wrong answer`: a newcomer was not told of a user who was there.
  */
 export interface PresenceViolation {
-  readonly rule: 'crash' | 'wrong list' | 'wrong state' | 'wrong count' | 'wrong events' | 'flicker' | 'not connected';
+  readonly rule:
+    | 'crash'
+    | 'wrong list'
+    | 'wrong state'
+    | 'wrong count'
+    | 'wrong events'
+    | 'wrong picture'
+    | 'wrong answer'
+    | 'flicker'
+    | 'not connected';
   readonly what: string;
 }
 
@@ -25,9 +39,11 @@ export interface PresenceOutcome {
   readonly hash: string;
   /** How many joins, leaves and new states of users were reported to clients. Each client that gets a report counts. */
   readonly reportedChanges: number;
+  /** How many newcomers got an answer or a first list. */
+  readonly checkedAnswers: number;
 }
 
-const CHANNEL = 'room';
+const APP_RANDOM_STREAM = 8;
 /** When the first client starts. */
 const CLIENTS_START_MS = 400;
 /** This long after the faults end, all clients that were away have returned. */
@@ -42,8 +58,6 @@ export function runPresence(scenario: PresenceScenario, onTraceLine?: (line: str
   let reportedChanges = 0;
   /** True from `ALL_CONNECTED_AT_MS` until the faults end. Then no user may join or leave, unless the scenario allows it. */
   let isStable = false;
-  /** The presence events of all nodes, in order. Only a channel's owner emits its events. */
-  const events: PresenceEvent[] = [];
   const clientWorld = (firstUrl: string): ClientWorld => ({
     urls: [firstUrl, ...urls],
     publishDeadlineMs: 15_000,
@@ -74,7 +88,6 @@ export function runPresence(scenario: PresenceScenario, onTraceLine?: (line: str
       if (ports.host >= nodes) {
         const plan: ClientPlan = {
           ...clients[ports.host - nodes]!,
-          reads: [CHANNEL],
           writes: [],
           // these two have no effect on a client that writes nothing
           everyMs: 1_000,
@@ -95,10 +108,13 @@ export function runPresence(scenario: PresenceScenario, onTraceLine?: (line: str
         },
         ports,
       );
-      program.core.observePresence((event) => void events.push(event), 0);
+      callNode(world, ports.host, program, 0, (now) => app.connect(ports.host, program, now));
       return program;
     },
   });
+  const app = new SimulatedApp(world, scenario.appOutages, new SeededRandom(seed, APP_RANDOM_STREAM));
+  const newcomers = new Newcomers(world, nodes, (what) => violations.push({ rule: 'wrong answer', what }));
+  for (const { at, host, does } of scenario.newcomers) newcomers.plan(at, host, ROOM, does);
   for (let i = 0; i < nodes; i++) world.at(i * 20, () => world.start(i));
   for (let i = 0; i < clients.length; i++) world.at(CLIENTS_START_MS + i, () => world.start(nodes + i));
   world.at(ALL_CONNECTED_AT_MS, () => {
@@ -116,47 +132,31 @@ export function runPresence(scenario: PresenceScenario, onTraceLine?: (line: str
     for (let afterMs = 0; afterMs <= 9_000; afterMs += 500) world.at(world.now + afterMs, startMissing);
     world.run(world.now + recoveryMs);
     checkClients(world, scenario, violations);
-    // scenarios in which clients may leave also have partitions, and then each side has an owner that emits what it sees
-    if (!clientsMayLeave) checkEvents(events, connectedUsers(world, scenario), violations);
+    checkApp(app, world, scenario, violations);
   } catch (error) {
     violations.push({ rule: 'crash', what: error instanceof Error ? (error.stack ?? error.message) : String(error) });
   }
-  return { violations, hash: world.trace.hash, reportedChanges };
+  return { violations, hash: world.trace.hash, reportedChanges, checkedAnswers: newcomers.checked };
 }
 
-function connectedUsers(world: World, { nodes, clients }: PresenceScenario): string[] {
-  const isConnected = (i: number): boolean => !(world.hosts[nodes + i]!.process!.program as ClientProgram).isAway;
-  const users = clients.filter((_, i) => isConnected(i)).map(({ user }) => user);
-  return [...new Set(users.filter((user) => user !== ''))].sort();
+function connectedClients(world: World, { nodes, clients }: PresenceScenario): PresenceScenario['clients'] {
+  return clients.filter((_, i) => !(world.hosts[nodes + i]!.process!.program as ClientProgram).isAway);
 }
 
-/** An app that builds lists of users from these events must end up with exactly the connected users. */
-function checkEvents(
-  events: readonly PresenceEvent[],
-  users: readonly string[],
-  violations: PresenceViolation[],
-): void {
-  const lists = { room: new Set<string>(), online: new Set<string>() };
-  for (const event of events) {
-    // the other events say only whether the channel has any readers
-    if (!('user' in event)) continue;
-    const list = 'channel' in event ? lists.room : lists.online;
-    if (event.type === 'join' || event.type === 'connect') list.add(event.user);
-    else list.delete(event.user);
-  }
-  for (const [name, list] of Object.entries(lists)) {
-    const listed = [...list].sort().join();
-    if (listed !== users.join())
-      violations.push({ rule: 'wrong events', what: `${name}: ${listed}, but ${users.join()} are connected` });
-  }
+function checkApp(app: SimulatedApp, world: World, scenario: PresenceScenario, violations: PresenceViolation[]): void {
+  const clients = connectedClients(world, scenario).map(({ user, reads }) => ({ user, channels: reads }));
+  const truth = OnlinePicture.factsOf(clients);
+  for (const what of app.picture.errors(truth)) violations.push({ rule: 'wrong picture', what });
+  if (scenario.needsSnapshots) return;
+  for (const what of app.pictureFromEvents.errors(truth)) violations.push({ rule: 'wrong events', what });
 }
 
 /** Compares what each client sees with the users that are connected. */
 function checkClients(world: World, scenario: PresenceScenario, violations: PresenceViolation[]): void {
   const { nodes, clients, finalCommands } = scenario;
   const programs = world.hosts.slice(nodes).map((host) => host.process?.program as ClientProgram);
-  const connected = clients.filter((_, i) => !programs[i]!.isAway);
-  const users = connectedUsers(world, scenario);
+  const connected = connectedClients(world, scenario).filter(({ reads }) => reads.includes(ROOM));
+  const users = [...new Set(connected.map(({ user }) => user))].filter((user) => user !== '').sort();
   const anonymous = connected.filter(({ user }) => user === '').length;
   // user → the last command that set the user's state
   const stateCommands = new Map(
@@ -168,7 +168,7 @@ function checkClients(world: World, scenario: PresenceScenario, violations: Pres
     const who = `${program.id} (${clients[i]!.user})`;
     if (program.isAway || !clients[i]!.presence) continue;
     if (!program.isReading) violations.push({ rule: 'not connected', what: who });
-    const seen = program.presenceIn(CHANNEL)!;
+    const seen = program.presenceIn(ROOM)!;
     const list = seen.users.toSorted().join();
     if (list !== users.join())
       violations.push({ rule: 'wrong list', what: `${who} sees ${list}, but ${users.join()} are connected` });

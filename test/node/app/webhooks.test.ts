@@ -1,14 +1,12 @@
 /** Webhooks: the presence events that a node sends to the URL of an app in another language. */
-import { createHmac } from 'node:crypto';
-import { EventEmitter, once } from 'node:events';
+import { createHmac, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import type { NodeOptions } from '../../../lib/config/options.js';
-import { createNode } from '../../../lib/index.js';
-import { Webhooks } from '../../../lib/node/app/webhooks.js';
-import type { NodeEvents } from '../../../lib/node/events.js';
+import { Webhook } from 'standardwebhooks';
+import { createNode, type Snapshot } from '../../../lib/index.js';
 import { startNode, TestSocket, until } from '../running.js';
 
 interface Received {
@@ -16,11 +14,17 @@ interface Received {
   readonly body: string;
 }
 
-/** Starts an app that answers its first requests with these statuses, and all later ones with 204. */
-async function startApp(t: ExecutionContext, statuses: number[] = []): Promise<{ url: string; requests: Received[] }> {
+/** Starts an app that answers its first requests with these statuses, and later ones with 204 if it trusts them. */
+async function startApp(
+  t: ExecutionContext,
+  statuses: number[] = [],
+  trusts = (_: Received) => true,
+): Promise<{ url: string; requests: Received[] }> {
   const requests: Received[] = [];
   const server = createServer(async (request, response) => {
-    requests.push({ headers: request.headers, body: await text(request) });
+    const received = { headers: request.headers, body: await text(request) };
+    if (!trusts(received)) return void response.writeHead(401).end();
+    requests.push(received);
     response.writeHead(statuses.shift() ?? 204).end();
   }).listen(0, '127.0.0.1');
   t.teardown(() => server.close());
@@ -46,6 +50,53 @@ test('the app receives events, signed as in Standard Webhooks', async (t) => {
   }
 });
 
+for (const [made, secret] of [
+  ['openssl rand -hex 32', randomBytes(32).toString('hex')],
+  ['openssl rand -base64 32', randomBytes(32).toString('base64')],
+  ['whsec_ and base64', `whsec_${randomBytes(32).toString('base64')}`],
+] as const) {
+  test(`the library standardwebhooks verifies events if the secret is made with ${made}`, async (t) => {
+    const app = await startApp(t);
+    const node = await startNode(t, { eventsUrl: app.url, eventsSecret: ['an older secret', secret] });
+    await new TestSocket(t, `${node.url}/v1/ws?user=zoë`).opened();
+    await until(() => app.requests.length > 0);
+    const [{ body, headers }] = app.requests as [Received];
+    t.like(new Webhook(secret).verify(body, headers as Record<string, string>), {
+      events: [{ type: 'connect', user: 'zoë', slot: node.core.locate('@zoë').slot }],
+    });
+  });
+}
+
+test('an app that takes the text of the secret as the key, and compares the whole header, gets its events', async (t) => {
+  const secret = randomBytes(32).toString('hex');
+  const app = await startApp(t, [], ({ headers, body }) => {
+    const signed = `${headers['webhook-id']}.${headers['webhook-timestamp']}.${body}`;
+    return headers['webhook-signature'] === `v1,${createHmac('sha256', secret).update(signed).digest('base64')}`;
+  });
+  const node = await startNode(t, { eventsUrl: app.url, eventsSecret: secret });
+  await new TestSocket(t, `${node.url}/v1/ws?user=alice`).opened();
+  await until(() => app.requests.length > 0);
+  t.deepEqual(typesOf(app.requests[0]!), ['connect']);
+});
+
+test('soon after its start a node sends snapshots of all slots, to the URL and to listeners', async (t) => {
+  const app = await startApp(t);
+  const node = await startNode(t, { eventsUrl: app.url, eventsSecret: 'a long secret', slots: 16 });
+  const [slots, emitted]: [number[], Snapshot[]] = [[], []];
+  node.on('connect', (_, slot) => slots.push(slot));
+  node.on('snapshot', (snapshot) => emitted.push(snapshot));
+  await new TestSocket(t, `${node.url}/v1/ws?user=alice`).opened();
+  await until(() => emitted.length === 16 && app.requests.some(({ body }) => body.includes('snapshots')));
+  t.deepEqual(JSON.parse(app.requests.find(({ body }) => body.includes('snapshots'))!.body), {
+    events: [],
+    snapshots: emitted,
+  });
+  t.deepEqual(
+    emitted.filter(({ connected }) => connected.length > 0),
+    [{ slot: slots[0], connected: ['alice'], occupied: [], joined: [] }],
+  );
+});
+
 test('a request that fails is repeated with the same id, before later events are sent', async (t) => {
   const app = await startApp(t, [500]);
   const node = await startNode(t, { eventsUrl: app.url, eventsSecret: 'a long secret' });
@@ -63,32 +114,15 @@ test('a request that fails is repeated with the same id, before later events are
   t.is(warnings.length, 1);
 });
 
-test('an event that the app refuses does not block the others', async (t) => {
+test('an event that the app refuses does not block the others, and is offered again later', async (t) => {
   // it refuses the request with all three events, and then the one with only the first event
   const app = await startApp(t, [413, 413]);
   const node = await startNode(t, { eventsUrl: app.url, eventsSecret: 'a long secret' });
   await new TestSocket(t, `${node.url}/v1/ws?user=alice&channel=room`).opened();
-  await until(() => app.requests.length === 4);
+  await until(() => app.requests.flatMap(typesOf).length === 7);
   const [all, ...single] = app.requests.map(typesOf);
   t.is(all!.length, 3);
-  t.deepEqual(single.flat(), all);
-});
-
-test('a user who comes and goes all the time does not delay the events of others', async (t) => {
-  const app = await startApp(t, [503]);
-  const node = new EventEmitter<NodeEvents>();
-  new Webhooks(node, { eventsUrl: app.url, eventsSecret: ['a long secret'] } as unknown as NodeOptions);
-  node.emit('join', { type: 'join', channel: 'room', user: 'first' });
-  await until(() => app.requests.length === 1);
-  // all these events have to wait, because the first request failed and is repeated later
-  for (let i = 0; i < 10_000; i++) {
-    const type = i % 2 === 0 ? 'join' : 'leave';
-    node.emit(type, { type, channel: 'room', user: 'mallory' });
-  }
-  node.emit('join', { type: 'join', channel: 'room', user: 'alice' });
-  await until(() => app.requests.some(({ body }) => body.includes('alice')));
-  // once 100 events wait, a join and the leave after it are both dropped
-  t.true(app.requests.flatMap(typesOf).length < 200);
+  t.deepEqual(single.flat(), [...all!, all![0]]);
 });
 
 test('a node with an events URL does not start if the secret is missing or the URL is invalid', async (t) => {
