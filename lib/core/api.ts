@@ -3,7 +3,7 @@
  * a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core. The core
  * is in node.ts.
  */
-import type { After, ClientMessage } from '../wire/client.js';
+import type { After, ClientMessage, GapReason } from '../wire/client.js';
 import type { ErrorBody, HalodError } from '../wire/errors.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import type { Position } from '../wire/position.js';
@@ -45,6 +45,7 @@ export interface HistoryResult {
   readonly position: Position;
   /** Messages may be missing that no node can deliver any more. */
   readonly gap: boolean;
+  readonly gapReason?: GapReason | undefined;
 }
 
 export type ResultCallback<T> = (

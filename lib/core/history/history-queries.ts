@@ -1,5 +1,6 @@
 /** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
 import { parseAfter, parseBefore } from '../../wire/after.js';
+import type { GapReason } from '../../wire/client.js';
 import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
@@ -50,7 +51,7 @@ interface HistoryQuery extends Required<QueryOptions> {
   /** Entries so far, because one answer may need several reads. */
   readonly entries: Entry[];
   bytes: number;
-  gap: boolean;
+  gap: GapReason | null;
   readonly answer: ResultCallback<HistoryResult>;
   /** When the owner first said that it searches. */
   searchingSince: number | null;
@@ -101,7 +102,7 @@ export class HistoryQueries {
       limit,
       entries: [],
       bytes: 0,
-      gap: false,
+      gap: null,
       answer,
       mayContinue,
       ignoresSearch,
@@ -250,13 +251,16 @@ export class HistoryQueries {
       entries.push(entry);
       query.bytes += entry.data.length;
     }
-    if (read.gap !== null || (read.isSearching && !query.ignoresSearch)) query.gap = true;
+    query.gap ??= read.gap?.reason ?? (read.isSearching && !query.ignoresSearch ? 'unknown' : null);
     const previous = query.cursor;
     query.cursor = formatPosition(position);
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
     const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
     if (!read.complete && !read.isSearching && !isStuck && !isFull) return true;
-    return this.#end(query, { ok: true, value: { entries, position, gap: query.gap } });
+    return this.#end(query, {
+      ok: true,
+      value: { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined },
+    });
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */

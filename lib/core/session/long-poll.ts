@@ -133,7 +133,7 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.requestFlush();
   }
 
-  #addMissed(channel: string, { entries, position, gap }: HistoryResult): void {
+  #addMissed(channel: string, { entries, position, gapReason }: HistoryResult): void {
     let taken = 0;
     while (taken < entries.length && (taken === 0 || this.#missedBytes < LIMITS.pollBytesMax)) {
       const entry = entries[taken++]!;
@@ -143,8 +143,7 @@ export class LongPoll<M> implements SessionSink {
     // many polls may be answered in one turn, so a long answer is cut; the next poll continues there
     const isWhole = taken === entries.length;
     this.#request.positions.set(channel, isWhole ? formatPosition(position) : positionAfter(entries[taken - 1]!));
-    // the usual reason; `history` does not return it
-    if (gap) this.gaps.push({ channel, reason: 'size' });
+    if (gapReason !== undefined) this.gaps.push({ channel, reason: gapReason });
   }
 
   // new messages

@@ -81,7 +81,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'a long-poll does not report gaps',
     edit: {
       file: 'core/session/long-poll',
-      find: 'if (gap)\n            this.gaps.push',
+      find: 'if (gapReason !== undefined)\n            this.gaps.push',
       replace: 'if (false)\n            this.gaps.push',
     },
     profiles: ['short-history'],
