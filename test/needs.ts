@@ -1,26 +1,10 @@
 /** Tests that need more than Node: a browser, a proxy, a server, root. */
-import { accessSync, constants } from 'node:fs';
-import { delimiter, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { CHROMIUM, findProgram } from './programs.js';
+
+export { findProgram };
 
 type Body = (t: ExecutionContext) => Promise<void> | void;
-
-/** Debian installs servers in `sbin`, which is not on the PATH of ordinary users. */
-const FOLDERS = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'];
-
-/** The path of the first of these programs that is installed. */
-export function findProgram(...names: string[]): string | undefined {
-  return names.flatMap((name) => FOLDERS.map((folder) => join(folder, name))).find(isExecutable);
-}
-
-function isExecutable(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 /**
  * Returns a function that declares serial tests. If what they need is missing, they are skipped, and their titles end with
@@ -33,3 +17,8 @@ export function testsThatNeed(isThere: unknown, remedy: string): (title: string,
     else test.serial.skip(`${title} (to run it: ${remedy})`, body);
   };
 }
+
+export const testWithChromium = testsThatNeed(CHROMIUM, 'install Chromium or Chrome, or set CHROMIUM to its path');
+export const testWithOpenssl = testsThatNeed(findProgram('openssl'), 'install openssl');
+export const testWithBash = testsThatNeed(findProgram('bash'), 'install bash');
+export const testWithPython = testsThatNeed(findProgram('python3'), 'install Python 3');

@@ -1,4 +1,5 @@
 /** Files and values as people save and type them give the same result as the clean form, or an error that names the cause. */
+
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import { resolveOptions } from '../../lib/config/resolve.js';
 import { decodeText, LineDecoder } from '../../lib/config/text.js';
 import { readTime } from '../../lib/config/time.js';
 import { Certificate } from '../../lib/node/tls/certificate.js';
+import { testWithOpenssl } from '../needs.js';
 import { Authority } from '../node/certificates.js';
 
 const ENCODINGS: readonly ((text: string) => Buffer)[] = [
@@ -159,7 +161,7 @@ test('a point in time is accepted only if it means the same everywhere', (t) => 
   }
 });
 
-test('TLS files may have any encoding, and one that cannot be used is named with the cause', async (t) => {
+testWithOpenssl('TLS files may have any encoding, and one that cannot be used is named with the cause', async (t) => {
   const authority = await Authority.make(t);
   const [files, other] = [await authority.issue('a'), await authority.issue('b')];
   const open = async (changes: object): Promise<void> => {

@@ -1,5 +1,7 @@
 /** Commands pass names and data on unchanged, or refuse them. */
+
 import test from 'ava';
+import { testWithOpenssl } from '../needs.js';
 import { Authority } from '../node/certificates.js';
 import { startNode } from '../node/running.js';
 import { run, start } from './running.js';
@@ -42,25 +44,28 @@ test('publish stops at a line that is not UTF-8, and names it', async (t) => {
   );
 });
 
-test('commands trust --tls-ca, say when the API key is missing, and print the time that they revoke until', async (t) => {
-  const authority = await Authority.make(t);
-  const node = await startNode(t, {
-    ...(await authority.issue('a')),
-    apiKey: 'some-long-key',
-    tokenSecret: 'some-long-secret',
-  });
-  const revoke = ['revoke', '--before', '2025-12-25 13:00+01', '--node', node.url];
-  const trusting = ['--tls-ca', authority.file];
-  const key = ['--api-key', 'some-long-key'];
-  await node.publish('a', 'hello');
-  const [untrusted, keyless, done, read] = await Promise.all([
-    run(revoke),
-    run([...revoke, ...trusting]),
-    run([...revoke, ...trusting, ...key]),
-    run(['subscribe', 'a', '--last', '1', '--count', '1', '--node', node.url, ...trusting, ...key]),
-  ]);
-  t.regex(untrusted.stderr, /--tls-ca/);
-  t.regex(keyless.stderr, /API key .*missing; give it with --api-key/);
-  t.regex(done.stdout, /until 2025-12-25T12:00:00.000Z are revoked/);
-  t.regex(read.stdout, /hello/);
-});
+testWithOpenssl(
+  'commands trust --tls-ca, say when the API key is missing, and print the time that they revoke until',
+  async (t) => {
+    const authority = await Authority.make(t);
+    const node = await startNode(t, {
+      ...(await authority.issue('a')),
+      apiKey: 'some-long-key',
+      tokenSecret: 'some-long-secret',
+    });
+    const revoke = ['revoke', '--before', '2025-12-25 13:00+01', '--node', node.url];
+    const trusting = ['--tls-ca', authority.file];
+    const key = ['--api-key', 'some-long-key'];
+    await node.publish('a', 'hello');
+    const [untrusted, keyless, done, read] = await Promise.all([
+      run(revoke),
+      run([...revoke, ...trusting]),
+      run([...revoke, ...trusting, ...key]),
+      run(['subscribe', 'a', '--last', '1', '--count', '1', '--node', node.url, ...trusting, ...key]),
+    ]);
+    t.regex(untrusted.stderr, /--tls-ca/);
+    t.regex(keyless.stderr, /API key .*missing; give it with --api-key/);
+    t.regex(done.stdout, /until 2025-12-25T12:00:00.000Z are revoked/);
+    t.regex(read.stdout, /hello/);
+  },
+);

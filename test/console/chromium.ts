@@ -1,7 +1,7 @@
-/** Debian's Chromium without a display. It records the errors of pages, so that tests can require that there are none. */
+/** Chromium without a display. It records the errors of pages, so that tests can require that there are none. */
 import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { CHROMIUM } from '../programs.js';
 
-const PATH = '/usr/bin/chromium';
 const ARGUMENTS = [
   '--headless',
   '--no-sandbox',
@@ -13,7 +13,7 @@ const ARGUMENTS = [
 ];
 
 export function launch(): Promise<Browser> {
-  return chromium.launch({ executablePath: PATH, args: ARGUMENTS });
+  return chromium.launch({ executablePath: CHROMIUM!, args: ARGUMENTS });
 }
 
 export const LAPTOP = { width: 1280, height: 800 };

@@ -1,9 +1,10 @@
 /** The console in a real browser. */
-import test from 'ava';
+
 import { createNode } from '../../lib/index.js';
+import { testWithChromium } from '../needs.js';
 import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
-test('the console shows the nodes, watches a channel and publishes to it', async (t) => {
+testWithChromium('the console shows the nodes, watches a channel and publishes to it', async (t) => {
   const first = await createNode({ port: 0, preset: 'local' });
   const second = await createNode({ port: 0, preset: 'local', seeds: [first.url] });
   const browser = await launch();
@@ -41,26 +42,29 @@ test('the console shows the nodes, watches a channel and publishes to it', async
   }
 });
 
-test('the console of a cluster with an API key and tokens asks for the key, and watches and publishes with it', async (t) => {
-  const tokenSecret = 'a secret of more than thirty-two bytes';
-  const node = await createNode({ port: 0, apiKey: 'open sesame', tokenSecret });
-  const browser = await launch();
-  try {
-    const { page } = await openPage(browser, `${node.url}/console`);
-    await page.setViewportSize(PHONE);
-    await page.getByText('This cluster needs its API key').waitFor();
-    t.deepEqual(await offScreen(page, '#key input, #key button'), []);
-    await page.fill('#key-value', 'open sesame');
-    await page.click('#key button');
-    await page.getByText(node.id).waitFor();
-    await page.fill('#channel', 'room:1');
-    await page.click('#watch button');
-    await page.fill('#data', '"with the key"');
-    await page.click('#publish button');
-    await page.locator('#messages li', { hasText: 'with the key' }).waitFor();
-    t.regex((await page.textContent('#published'))!, /^stored on 1 node$/);
-  } finally {
-    await browser.close();
-    await node.close();
-  }
-});
+testWithChromium(
+  'the console of a cluster with an API key and tokens asks for the key, and watches and publishes with it',
+  async (t) => {
+    const tokenSecret = 'a secret of more than thirty-two bytes';
+    const node = await createNode({ port: 0, apiKey: 'open sesame', tokenSecret });
+    const browser = await launch();
+    try {
+      const { page } = await openPage(browser, `${node.url}/console`);
+      await page.setViewportSize(PHONE);
+      await page.getByText('This cluster needs its API key').waitFor();
+      t.deepEqual(await offScreen(page, '#key input, #key button'), []);
+      await page.fill('#key-value', 'open sesame');
+      await page.click('#key button');
+      await page.getByText(node.id).waitFor();
+      await page.fill('#channel', 'room:1');
+      await page.click('#watch button');
+      await page.fill('#data', '"with the key"');
+      await page.click('#publish button');
+      await page.locator('#messages li', { hasText: 'with the key' }).waitFor();
+      t.regex((await page.textContent('#published'))!, /^stored on 1 node$/);
+    } finally {
+      await browser.close();
+      await node.close();
+    }
+  },
+);

@@ -1,11 +1,13 @@
 /** The example configurations for nginx and Caddy, with the real proxies in front of real nodes. `.ci/run` installs both. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import type { Node } from '../../lib/node/node.js';
+import { findProgram, testsThatNeed } from '../needs.js';
 import { call, post, startCluster, TestSocket, TestStream, until } from '../node/running.js';
 
 interface Proxy {
@@ -56,7 +58,7 @@ async function startProxy(t: ExecutionContext, proxy: Proxy, nodes: readonly Nod
   const addresses = nodes.map((node) => new URL(node.url).host);
   const file = join(directory, proxy.fileName);
   await writeFile(file, proxy.configure(example, port, addresses));
-  const child: ChildProcess = spawn(proxy.program, proxy.args(directory, file), {
+  const child: ChildProcess = spawn(findProgram(proxy.program)!, proxy.args(directory, file), {
     stdio: 'ignore',
     env: { ...process.env, HOME: directory },
   });
@@ -78,8 +80,7 @@ async function startProxy(t: ExecutionContext, proxy: Proxy, nodes: readonly Nod
 }
 
 for (const proxy of [NGINX, CADDY]) {
-  const isInstalled = spawnSync(proxy.program, ['-h']).error === undefined;
-  const testIfInstalled = isInstalled ? test : test.skip;
+  const testIfInstalled = testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`);
 
   testIfInstalled(
     `${proxy.program} forwards messages to streams and WebSockets without buffering, and blocks the private paths`,

@@ -1,12 +1,12 @@
 /** The Python client with several nodes, one of which dies. */
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+
+import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { ROOT } from '../architecture/sources.js';
+import { testWithPython } from '../needs.js';
 import { startCluster, until } from '../node/running.js';
-
-const ifPython = spawnSync('python3', ['--version']).status === 0 ? test : test.skip;
 
 interface Running {
   readonly process: ChildProcess;
@@ -27,7 +27,7 @@ function python(t: ExecutionContext, urls: readonly string[], code: string): Run
 
 const numbersBelow = (n: number): string[] => Array.from({ length: n }, (_, i) => String(i));
 
-ifPython('a reader and a publisher in Python continue at another node when their node dies', async (t) => {
+testWithPython('a reader and a publisher in Python continue at another node when their node dies', async (t) => {
   const nodes = await startCluster(t, 3);
   const [first, second, dying] = nodes as [(typeof nodes)[0], (typeof nodes)[0], (typeof nodes)[0]];
   const urls = [dying.url, first.url, second.url];
@@ -40,7 +40,7 @@ ifPython('a reader and a publisher in Python continue at another node when their
   t.is(writer.lines.length, 300);
 });
 
-ifPython('history returns stored messages, and a refused publish raises an error with its code', async (t) => {
+testWithPython('history returns stored messages, and a refused publish raises an error with its code', async (t) => {
   const [node] = await startCluster(t, 1);
   await node!.publish('a/b', 'hi');
   const { lines } = python(

@@ -1,15 +1,12 @@
 /** A page in Chromium, without halod's client, that first connects to a node that does not own its channel. */
-import { existsSync } from 'node:fs';
+
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import test from 'ava';
-import { chromium } from 'playwright-core';
+import { launch } from '../console/chromium.js';
+import { testWithChromium } from '../needs.js';
 import { post, startCluster, until } from './running.js';
 
-const CHROMIUM = process.env['CHROMIUM_PATH'] ?? '/usr/bin/chromium';
-const onlyWithChromium = existsSync(CHROMIUM) ? test.serial : test.serial.skip;
-
-onlyWithChromium(
+testWithChromium(
   'a page of another origin is redirected to the owner of its channel, over EventSource and over WebSocket',
   async (t) => {
     const nodes = await startCluster(t, 2);
@@ -20,7 +17,7 @@ onlyWithChromium(
       response.writeHead(200, { 'content-type': 'text/html' }).end('<!doctype html><title>site</title>');
     });
     await new Promise<void>((resolve) => site.listen(0, '127.0.0.1', resolve));
-    const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--no-sandbox'] });
+    const browser = await launch();
     t.teardown(async () => {
       await browser.close();
       site.close();

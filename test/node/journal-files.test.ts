@@ -1,4 +1,5 @@
 /** History on disk: records are read back unchanged, and damage affects only what follows it in the same file. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, mkdtemp, readdir, readFile, rm, stat, truncate, unlink, writeFile } from 'node:fs/promises';
@@ -10,6 +11,7 @@ import { OptionError } from '../../lib/config/options.js';
 import type { Restored } from '../../lib/core/channel/ports.js';
 import { Stats } from '../../lib/node/stats.js';
 import { type HistoryError, JournalFiles } from '../../lib/node/store/journal-files.js';
+import { testWithBash } from '../needs.js';
 import { until } from './running.js';
 
 const SCOPE = { cluster: 'default', slots: 64 };
@@ -255,7 +257,7 @@ test('once a file has disappeared from its directory, nothing more is written', 
   );
 });
 
-test('a failed write is reported with its file and cause, and nothing is written after it', async (t) => {
+testWithBash('a failed write is reported with its file and cause, and nothing is written after it', async (t) => {
   const path = await directory(t);
   // the second record does not fit into the 1 KiB that `ulimit` allows for a file
   const program = `

@@ -1,4 +1,5 @@
 /** A node below a path of the app's own server, next to the app's other routes. */
+
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type RequestListener } from 'node:http';
@@ -12,6 +13,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { connect, type Message, type TransportName } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import type { AppServer } from '../../lib/node/http/server-mount.js';
+import { testWithOpenssl } from '../needs.js';
 import { Authority } from './certificates.js';
 import { call, startCluster, TestSocket, until, within } from './running.js';
 
@@ -217,7 +219,7 @@ test('with `server`, the option `port` and an invalid `path` are refused', async
   t.is((await startCluster(t, 1))[0]!.core.cluster().nodes.length, 1, 'without `server`, a port may be set');
 });
 
-test('nodes in https servers form a cluster, and serve clients over wss', async (t) => {
+testWithOpenssl('nodes in https servers form a cluster, and serve clients over wss', async (t) => {
   const authority = await Authority.make(t);
   const { tlsCert, tlsKey } = await authority.issue('node');
   const [cert, key, ca] = await Promise.all([readFile(tlsCert), readFile(tlsKey), authority.readCertificate()]);

@@ -1,14 +1,15 @@
 /** Nodes that serve https and wss, with certificates of their own authority. */
+
 import { once } from 'node:events';
 import { writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import test from 'ava';
 import { WebSocket } from 'ws';
 import type { Node } from '../../lib/node/node.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { run } from '../cli/running.js';
+import { testWithOpenssl } from '../needs.js';
 import { Authority } from './certificates.js';
 import { startCluster, startNode, until } from './running.js';
 import { startWithoutWaiting } from './starting.js';
@@ -37,7 +38,7 @@ async function serialOf(node: Node): Promise<string> {
   return serialNumber;
 }
 
-test('clients, apps and commands reach a node over https and wss', async (t) => {
+testWithOpenssl('clients, apps and commands reach a node over https and wss', async (t) => {
   const authority = await Authority.make(t);
   const node = await startNode(t, await authority.issue('node'));
   const ca = await authority.readCertificate();
@@ -55,7 +56,7 @@ test('clients, apps and commands reach a node over https and wss', async (t) => 
   t.is((await run(reading, { environment })).code, 0);
 });
 
-test('nodes with TLS find each other by seeds without a scheme, and check certificates', async (t) => {
+testWithOpenssl('nodes with TLS find each other by seeds without a scheme, and check certificates', async (t) => {
   const authority = await Authority.make(t);
   const tls = { ...(await authority.issue('node')), tlsCa: authority.file };
   const [first, second] = (await startCluster(t, 2, tls)) as [Node, Node];
@@ -73,18 +74,21 @@ test('nodes with TLS find each other by seeds without a scheme, and check certif
   await until(() => warnings.some((text) => /certificate/.test(text)), 'a certificate warning');
 });
 
-test('with --mutual-tls only nodes with a certificate of the authority join, and clients need none', async (t) => {
-  const authority = await Authority.make(t);
-  const tls = { ...(await authority.issue('node')), tlsCa: authority.file, mutualTls: true };
-  const [first] = (await startCluster(t, 2, tls)) as [Node];
-  t.is((await ask(first, '/livez', await authority.readCertificate())).status, 200);
-  const other = await (await Authority.make(t)).issue('node');
-  const { warnings } = startWithoutWaiting(t, { ...other, tlsCa: authority.file, seeds: [first.url] });
-  await until(() => warnings.some((text) => /403/.test(text)), 'the refusal');
-  t.is(first.core.cluster().nodes.length, 2);
-});
+testWithOpenssl(
+  'with --mutual-tls only nodes with a certificate of the authority join, and clients need none',
+  async (t) => {
+    const authority = await Authority.make(t);
+    const tls = { ...(await authority.issue('node')), tlsCa: authority.file, mutualTls: true };
+    const [first] = (await startCluster(t, 2, tls)) as [Node];
+    t.is((await ask(first, '/livez', await authority.readCertificate())).status, 200);
+    const other = await (await Authority.make(t)).issue('node');
+    const { warnings } = startWithoutWaiting(t, { ...other, tlsCa: authority.file, seeds: [first.url] });
+    await until(() => warnings.some((text) => /403/.test(text)), 'the refusal');
+    t.is(first.core.cluster().nodes.length, 2);
+  },
+);
 
-test('a renewed certificate is used without a restart, and an invalid file is ignored', async (t) => {
+testWithOpenssl('a renewed certificate is used without a restart, and an invalid file is ignored', async (t) => {
   const authority = await Authority.make(t);
   const files = await authority.issue('node');
   const { node, warnings } = startWithoutWaiting(t, files);
@@ -104,19 +108,22 @@ test('a renewed certificate is used without a restart, and an invalid file is ig
   t.not(serial, oldSerial);
 });
 
-test('a node warns if its certificate is not for its URL, and does not start with the key of another certificate', async (t) => {
-  const authority = await Authority.make(t);
-  const files = await authority.issue('node');
-  // `insecure`, because a public URL needs secrets
-  const { warnings } = startWithoutWaiting(t, { ...files, advertise: 'https://halod.example.com', insecure: true });
-  await until(() => warnings.some((text) => /not for https:\/\/halod.example.com; set --advertise/.test(text)));
-  await t.throwsAsync(startNode(t, { ...files, tlsKey: (await authority.issue('other')).tlsKey }), {
-    message: /--tls-key: .*does not belong/,
-  });
-  t.pass();
-});
+testWithOpenssl(
+  'a node warns if its certificate is not for its URL, and does not start with the key of another certificate',
+  async (t) => {
+    const authority = await Authority.make(t);
+    const files = await authority.issue('node');
+    // `insecure`, because a public URL needs secrets
+    const { warnings } = startWithoutWaiting(t, { ...files, advertise: 'https://halod.example.com', insecure: true });
+    await until(() => warnings.some((text) => /not for https:\/\/halod.example.com; set --advertise/.test(text)));
+    await t.throwsAsync(startNode(t, { ...files, tlsKey: (await authority.issue('other')).tlsKey }), {
+      message: /--tls-key: .*does not belong/,
+    });
+    t.pass();
+  },
+);
 
-test('connections that never finish their TLS handshake do not lock out clients', async (t) => {
+testWithOpenssl('connections that never finish their TLS handshake do not lock out clients', async (t) => {
   const authority = await Authority.make(t);
   const node = await startNode(t, await authority.issue('node'));
   const port = Number(new URL(node.url).port);

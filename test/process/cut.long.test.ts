@@ -1,13 +1,14 @@
 /** A partition between real processes in separate network namespaces. */
-import test from 'ava';
+
 import { TortureCluster } from '../../bench/torture/harness/cluster.js';
 import { NamespaceNetwork, namespacesWork } from '../../bench/torture/harness/namespaces.js';
+import { testsThatNeed } from '../needs.js';
 import { PATIENCE_MS } from './started.js';
 
-const canRun = namespacesWork();
-const serial = canRun ? test.serial : test.serial.skip;
-serial(
-  `two of three nodes continue without the third, and all three agree again after the partition${canRun ? '' : ' (needs root)'}`,
+const testWithNamespaces = testsThatNeed(namespacesWork(), 'install iproute2, and run it as root on Linux');
+
+testWithNamespaces(
+  'two of three nodes continue without the third, and all three agree again after the partition',
   async (t) => {
     const network = new NamespaceNetwork();
     const cluster = new TortureCluster({ network, options: ['--preset', 'local'] });

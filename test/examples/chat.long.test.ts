@@ -1,15 +1,15 @@
 /** The chat example in a browser, with three instances of its server behind one address, one of which is killed. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import test, { type ExecutionContext } from 'ava';
-import { type Browser, chromium, type Page } from 'playwright-core';
-import { readsLeftToRight } from '../console/chromium.js';
+import type { ExecutionContext } from 'ava';
+import type { Browser, Page } from 'playwright-core';
+import { launch, readsLeftToRight } from '../console/chromium.js';
+import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
 import { post, within } from '../node/running.js';
 
-const CHROMIUM = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
 const KEY = 'the api key of this test';
 const SERVER = fileURLToPath(new URL('../../examples/chat/server.js', import.meta.url));
 
@@ -60,7 +60,7 @@ async function say(page: Page, text: string): Promise<void> {
 
 const messages = (page: Page): Promise<string[]> => page.locator('ol li').allTextContents();
 
-(existsSync(CHROMIUM) ? test : test.skip)('a chat continues when one of its three instances is killed', async (t) => {
+testWithChromium('a chat continues when one of its three instances is killed', async (t) => {
   const first = await start(t, []);
   const instances = [first, ...(await Promise.all([start(t, [first]), start(t, [first])]))];
   await untilConnected(instances);
@@ -68,7 +68,7 @@ const messages = (page: Page): Promise<string[]> => page.locator('ol li').allTex
     t,
     instances.map(({ port }) => port),
   );
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--no-sandbox'] });
+  const browser = await launch();
   t.teardown(() => browser.close());
 
   const alice = await login(t, browser, url, 'alice');

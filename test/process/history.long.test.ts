@@ -2,12 +2,14 @@
  * History on disk with real processes. After all nodes were killed and restarted, each has every acknowledged message
  * exactly once and in order, and readers resume from their positions.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { until, viewOf } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
+import { testWithBash } from '../needs.js';
 import { PATIENCE_MS } from './started.js';
 
 const CHANNEL = 'room';
@@ -226,7 +228,7 @@ test.serial('after all nodes were killed, they can restart one by one, the first
   t.deepEqual((await sameEverywhere(nodes, new Set(ids))).sort(), [...ids].sort());
 });
 
-test.serial(
+testWithBash(
   'a node whose disk is full exits with 1, and has all acknowledged messages once there is space',
   async (t) => {
     const node = new RestartableNode(t, 'n1', await temporaryDirectory(t), []);

@@ -1,12 +1,14 @@
 /** The example for Next.js, installed into a folder of its own and opened in a browser. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import test, { type ExecutionContext } from 'ava';
+import type { ExecutionContext } from 'ava';
 import { ROOT } from '../architecture/sources.js';
 import { launch, openPage } from '../console/chromium.js';
+import { testWithChromium } from '../needs.js';
 import { environment, install, pack } from '../package/packed.js';
 
 /** Starts the server of the example, and resolves with its URL. */
@@ -27,7 +29,7 @@ async function run(t: ExecutionContext, folder: string): Promise<string> {
   throw new Error('the server has ended');
 }
 
-test('Next.js pages read what route handlers publish, and hot reload still works', async (t) => {
+testWithChromium('Next.js pages read what route handlers publish, and hot reload still works', async (t) => {
   t.timeout(400_000);
   const { folder, packed } = await pack(t);
   await cp(join(ROOT, 'examples/servers/next'), folder, { recursive: true });
