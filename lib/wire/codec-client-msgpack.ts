@@ -35,7 +35,7 @@ function decodeValue(bytes: Uint8Array): unknown {
 }
 
 export function entryMsgpack(entry: Entry): Uint8Array {
-  return packr.pack(messageOf(entry).set('type', 'message'));
+  return packr.pack(new Map<string, unknown>([['type', 'message'], ...messageOf(entry)]));
 }
 
 export function serverMsgpack(message: ServerMessage): Uint8Array {
