@@ -40,6 +40,8 @@ export async function replay(
   showProgress: (text: string) => void,
 ): Promise<Figure[]> {
   const files = await Promise.all(paths.map(async (path) => parseChatLog(await readTextFile(path))));
+  const empty = files.findIndex((lines) => lines.every(({ kind }) => kind === 'other'));
+  if (empty >= 0) throw new Error(`${paths[empty]} has no line of a chat, such as [09:14] <nick> text`);
   const channels = paths.map((path, index) => `log:${index}:${basename(path).replace(/[^\w.-]/g, '')}`);
   const cluster = new TortureCluster({
     network: new LoopbackNetwork(),

@@ -8,7 +8,7 @@ import { checkSize } from '../wire/payload.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import type { CommonOptions } from './main.js';
-import { colour, escaped, formatCount, printJson, printLine } from './output.js';
+import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { call } from './request.js';
 
 export interface StoredMessage {
@@ -34,6 +34,7 @@ export async function runPublish(channel: string, data: string, options: Publish
   if (options.id !== undefined) checkArgument('id', options.id, '--id');
   if (data === '-') return publishLines(channel, options);
   checkEncoding('the data', data);
+  if (!options.text && isBrokenJson(data)) note('the data is not valid JSON, so it is sent as text');
   const published = await postWithRetries<StoredMessage>(messageOf(channel, data, options), options);
   if (options.json) printJson(published);
   else
@@ -47,6 +48,11 @@ export async function runPublish(channel: string, data: string, options: Publish
 export function messageOf(channel: string, data: string, options: Pick<PublishOptions, 'id' | 'text' | 'end'>): string {
   const fields = JSON.stringify({ channel, id: options.id ?? randomUUID(), end: options.end });
   return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
+}
+
+/** A line of a JSON object that has a mistake, or that is spread over several lines. */
+function isBrokenJson(text: string): boolean {
+  return /^\s*(?:\{|\[\s*(?:\{|$))/.test(text) && !isJson(text);
 }
 
 function isJson(text: string): boolean {
@@ -76,7 +82,13 @@ async function publishLines(channel: string, options: PublishOptions): Promise<n
   const dataOptions = options.text ? { text: options.text } : {};
   let stored = 0;
   let refused = 0;
+  let warns = !options.text;
   for await (const lines of linesOfInput()) {
+    const broken = warns ? lines.findIndex(isBrokenJson) : -1;
+    if (broken >= 0) {
+      note(`line ${stored + refused + broken + 1} is not valid JSON; such lines are sent as text, one message each`);
+      warns = false;
+    }
     for (const batch of inBatches(lines.map((line) => messageOf(channel, line, dataOptions)))) {
       for (const outcome of await publishBatch(batch, options)) {
         if ('error' in outcome) refused++;

@@ -84,8 +84,9 @@ function encodingOf([a, b, c, d]: Uint8Array): string {
   return (a === 0xfe && b === 0xff) || a === 0 ? 'utf-16be' : 'utf-8';
 }
 
-/** The strings of JSON, so that their content is skipped, and then what people write in JSON although it does not allow it. */
-const STRING_OR_MISTAKE = /"(?:[^"\\\n]|\\.)*"|\/[/*]|#|,\s*[}\]]|['‘’“”„]|[^\S \t\n]|[A-Za-z_][\w-]*(?=\s*[:=])/g;
+/** The strings and numbers of JSON, so that they are skipped, and then what people write in JSON although it does not allow it. */
+const STRING_OR_MISTAKE =
+  /"(?:[^"\\\n]|\\.)*"|\d[\d.eE+-]*|\/[/*]|#|,\s*[}\]]|['‘’“”„]|[^\S \t\n]|`|\b[A-Za-z_][\w-]*/g;
 const BAD_ESCAPE = /^(?:[^\\]|\\["\\/bfnrt]|\\u[\da-fA-F]{4})*\\(?!["\\/bfnrt]|u[\da-fA-F]{4})/;
 
 /** Unlike those of JSON.parse, its errors do not quote the text. @throws Error that names the line and the cause */
@@ -109,6 +110,7 @@ function mistakeIn(found: string): string | undefined {
   if (found.startsWith('"')) return BAD_ESCAPE.test(found) ? 'a single backslash; write \\\\ or /' : undefined;
   if (/^[/#]/.test(found)) return 'a comment';
   if (found.startsWith(',')) return 'a comma after the last item';
+  if (/^(?:\d|true$|false$|null$)/.test(found)) return undefined;
   if (/^\s/.test(found)) return 'a special space, such as a non-breaking one';
-  return /^\w/.test(found) ? 'a name without quotes, as in YAML or TOML' : 'other quotes than "';
+  return /^\w/.test(found) ? 'a word without quotes' : 'other quotes than "';
 }

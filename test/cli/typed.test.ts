@@ -77,6 +77,7 @@ test('a mistake in a file is named, and the secret in it is not quoted', async (
     ['HALOD_CONFIG', '{"api-key": "s3cret//s3cret",\n// note\n"port": 1}', /line 2 has a comment/],
     ['HALOD_CONFIG', '{\n"api-key": "s3cret-s3cret",\n}', /line 2 has a comma after/],
     ['HALOD_CONFIG', '{"data": "C:\\data"}', /single backslash/],
+    ['HALOD_CONFIG', '{"relay": true, "port": 1e3,\n"history": NaN}', /line 2 has a word without quotes/],
     ['HALOD_CONFIG', 'api-key: s3cret-s3cret', /without quotes/],
     ['HALOD_CONFIG', '{"port": 1\n"api-key": "s3cret-s3cret"}', /comma.* line 2/],
   ] as const) {

@@ -34,13 +34,13 @@ test('lines of an open pipe are sent at once, and subscribe prints them as they 
 test('publish stops at a line that is not UTF-8, and names it', async (t) => {
   const node = await startNode(t);
   const { code, stderr } = await run(['publish', 'a', '-', '--node', node.url], {
-    input: Buffer.from('Bern\nZürich\nChur\n', 'latin1'),
+    input: Buffer.from('{Bern}\nZürich\nChur\n', 'latin1'),
   });
   t.is(code, 1);
-  t.regex(stderr, /line 2 is not UTF-8/);
+  t.regex(stderr, /line 1 is not valid JSON.*line 2 is not UTF-8/s);
   t.deepEqual(
     (await node.history('a')).messages.map(({ data }) => data),
-    ['Bern'],
+    ['{Bern}'],
   );
 });
 
