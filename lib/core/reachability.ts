@@ -1,11 +1,13 @@
 /**
  * Notices members that are alive but out of this node's reach, and tells the readers that get nothing as a result. Publishes
  * find their way through a third node, but a feed needs a link with the owner. A node that still waits for its cluster
- * cannot serve readers either.
+ * cannot serve readers either, nor one that has too few peers to confirm what a channel holds.
  */
 import { CLOSE, HalodError } from '../wire/errors.js';
 import type { NodeId } from '../wire/ids.js';
+import type { Channels } from './channel/channels.js';
 import type { Feeds } from './feed/feeds.js';
+import type { FeedReader } from './feed/reader.js';
 import type { Membership } from './membership/membership.js';
 import { isLive } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
@@ -20,8 +22,10 @@ const DISCONNECT_AFTER_MS = 5_000;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
 const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
+const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
 
 export interface ReachabilityParts {
+  readonly channels: Pick<Channels, 'copies'>;
   readonly membership: Pick<Membership, 'get'>;
   readonly network: Pick<PeerNetwork, 'unreachable'>;
   readonly placement: Pick<Placement, 'table'>;
@@ -51,7 +55,10 @@ export class Reachability {
     const { table } = this.#parts.placement;
     const cutOff = this.#findCutOff(now);
     if (table.members.length === 0 && now - this.#startedAt >= PATIENCE_MS) this.#tell(() => true, NO_CLUSTER, now);
-    else if (cutOff.size > 0) this.#tell((channel) => cutOff.has(table.ownerOf(table.slotOf(channel))!), NO_LINK, now);
+    else if (cutOff.size > 0)
+      this.#tell(({ channel }) => cutOff.has(table.ownerOf(table.slotOf(channel))!), NO_LINK, now);
+    else if (this.#parts.channels.copies.refusesPublishes)
+      this.#tell(({ hasStarted, attachedAt }) => !hasStarted && now - attachedAt >= PATIENCE_MS, NO_COPIES, now);
     else this.#toldAt.clear();
   }
 
@@ -72,15 +79,14 @@ export class Reachability {
   }
 
   /** The error names no channel, because that would end the subscription, which continues once the link is back. */
-  #tell(isUnserved: (channel: string) => boolean, error: HalodError, now: number): void {
+  #tell(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): void {
     const { feeds } = this.#parts;
     const previous = this.#toldAt;
     this.#toldAt = new Map();
     for (const channel of feeds.channels()) {
-      if (!isUnserved(channel)) continue;
       for (const reader of feeds.readersOf(channel)) {
         // a subscription of the app has no other node to try, and the app gets the node's warning
-        if (!(reader instanceof SessionReader) || reader.session.isHidden) continue;
+        if (!(reader instanceof SessionReader) || reader.session.isHidden || !isUnserved(reader)) continue;
         this.#toldAt.set(reader.session, previous.get(reader.session) ?? now);
       }
     }

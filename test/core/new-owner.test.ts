@@ -112,6 +112,10 @@ test('a last node that cannot know what was acknowledged says so, and does not c
     const listed = CHANNELS.map((channel) => history(cluster, cluster.nodes[0]!, channel, after));
     t.deepEqual([...new Set(listed)].sort(), ['1 2 3 4 5 6 7 8', 'copies']);
   }
+  const readers = CHANNELS.map((channel) => subscribe(cluster, cluster.nodes[0]!, channel, 'start'));
+  cluster.run(4_000);
+  const got = readers.map((sink) => sink.ofType('error')[0]?.error.code ?? dataOf(sink).join(' '));
+  t.deepEqual([...new Set(got)].sort(), ['1 2 3 4 5 6 7 8', 'copies']);
 });
 
 test('the history of a channel whose holders have all died has a gap', (t) => {
