@@ -11,7 +11,7 @@ import { warn } from '../warn.js';
 /** Where a subscription begins: `{ last: 20 }`, or `{ after: position }`. */
 export type TriggerOptions = NonNullable<Parameters<Node['subscribe']>[1]>;
 
-export interface SubscribeOptions extends TriggerOptions {
+export interface ListenerOptions extends TriggerOptions {
   /** Called where payloads are missing because they are no longer kept, and if the subscription fails. Default: a warning. */
   readonly onError?: (error: Error) => void;
 }
@@ -39,7 +39,7 @@ export class ChannelPubSub extends PubSubEngine {
   async subscribe<T>(
     trigger: string,
     onPayload: (payload: T) => void,
-    { onError = ({ message }) => warn(this.#node, message), ...start }: SubscribeOptions = {},
+    { onError = ({ message }) => warn(this.#node, message), ...start }: ListenerOptions = {},
   ): Promise<number> {
     const subscription = this.#node.subscribe(channelOf(trigger), start);
     // a subscriber that asks for the newest payloads, or for all that are kept, does not miss the ones before them
