@@ -67,7 +67,7 @@ export class ValueChannel<T> {
   /** By destination: the id of a node, or for all readers `STORED` or `NOT_STORED`. */
   readonly #batches = new Map<PublishOptions | string, Batch>();
   #lastId = 0;
-  /** The ids of the newest messages that the listener has received, in order. */
+  /** The ids of the newest stored messages that the listener has received, in order. */
   readonly #receivedIds = new Set<string>();
   #newestReceivedId = '';
 
@@ -94,9 +94,7 @@ export class ValueChannel<T> {
     });
     subscription.on('error', ({ message }) => this.warn(`this server gets no more messages: ${message}`));
     subscription.on('message', (message) => {
-      this.#newestReceivedId = message.id;
-      this.#receivedIds.add(message.id);
-      if (this.#receivedIds.size > RECEIVED_IDS_MAX) this.#receivedIds.delete(this.#receivedIds.values().next().value!);
+      if (message.keep !== false) this.#remember(message.id);
       for (const { value, position, id } of assembler.add(message)) {
         try {
           onValue(value, position, message.time, id);
@@ -106,6 +104,12 @@ export class ValueChannel<T> {
       }
     });
     await once(subscription, 'subscribed');
+  }
+
+  #remember(id: string): void {
+    this.#newestReceivedId = id;
+    this.#receivedIds.add(id);
+    if (this.#receivedIds.size > RECEIVED_IDS_MAX) this.#receivedIds.delete(this.#receivedIds.values().next().value!);
   }
 
   close(): void {

@@ -102,3 +102,17 @@ test('valuesAfter returns even if new values keep arriving', async (t) => {
     Array.from({ length: found!.length }, (_, i) => i + 2),
   );
 });
+
+test('valuesAfter returns if the newest value that the listener has received is not stored', async (t) => {
+  const [node] = await startCluster(t, 1);
+  const positions: string[] = [];
+  const values = new ValueChannel<number>(node!, 'values');
+  await values.listen((_, position) => positions.push(position));
+  for (const value of [1, 2]) await values.send(value);
+  await values.send(3, { keep: false });
+  await until(() => positions.length === 3, 'all values');
+  t.deepEqual(
+    (await values.valuesAfter(positions[0]!))?.map(({ value }) => value),
+    [2],
+  );
+});
