@@ -1,10 +1,10 @@
 /** What the console says first about a cluster. */
 import test from 'ava';
-import type { Cluster, ClusterNode } from '../../lib/console/assets/cluster.js';
+import type { Cluster, ListedNode } from '../../lib/console/assets/cluster.js';
 import { healthOf } from '../../lib/console/assets/health.js';
 
 /** Each node is alive and owns 100 of the slots, unless its entry says otherwise. */
-function clusterOf(given: readonly Partial<ClusterNode>[], slots: number, needed = 1): Cluster {
+function clusterOf(given: readonly Partial<ListedNode>[], slots: number, needed = 1): Cluster {
   const usual = { generation: 1, state: 'alive', weight: 1, zone: '', slots: 100, connections: 0, version: '1.0.0' };
   const nodes = given.map((node, index) => ({ ...usual, id: `n${index}`, url: `http://n${index}`, ...node }));
   const load = { nodes: needed, why: 'too many clients' };
@@ -16,6 +16,7 @@ const CASES: readonly [situation: string, Cluster, says: RegExp][] = [
   ['all is well', clusterOf([{}, {}, {}, { state: 'left', slots: 0 }], 300), /^good Healthy: 3 nodes up/],
   ['it has one node', clusterOf([{}], 100), /^warn .*without copies: .*start 2 more nodes/],
   ['a node has failed', clusterOf([{}, {}, FAILED], 200), /^bad 1 node failed: Restart .*http:\/\/n2.*taken over/],
+  ['a node was replaced', clusterOf([{}, {}, FAILED, {}], 300), /^warn 1 node failed/],
   ['too few nodes are left', clusterOf([{}, FAILED, FAILED], 100), /^bad 2 nodes failed: .*Fewer than 2 nodes/],
   ['slots have no owner', clusterOf([{}, {}, {}], 400), /^bad 100 slots without a live owner/],
   ['a node is silent', clusterOf([{}, { state: 'suspect' }, {}], 300), /^warn 1 node not answering: .*http:\/\/n1/],

@@ -1,6 +1,6 @@
 /** The fields of `GET /v1/cluster` that the console uses. */
 
-export interface ClusterNode {
+export interface ListedNode {
   readonly id: string;
   /** Usually the time of its start. */
   readonly generation: number;
@@ -21,7 +21,7 @@ export interface Cluster {
   readonly copies: number;
   readonly acks: number;
   readonly self: string;
-  readonly nodes: readonly ClusterNode[];
+  readonly nodes: readonly ListedNode[];
   readonly wanted: {
     readonly nodes: number;
     readonly why: string;
@@ -29,7 +29,7 @@ export interface Cluster {
   };
 }
 
-export function isLive({ state }: ClusterNode): boolean {
+export function isLive({ state }: ListedNode): boolean {
   return ['alive', 'suspect', 'draining', 'joining'].includes(state);
 }
 

@@ -2,8 +2,8 @@
  * The web console of a node: the health and nodes of the cluster, message rates, and a live view of any channel.
  * It only uses public interfaces: `GET /v1/cluster`, `/metrics` and halod/client. Text is never inserted as HTML.
  */
-import { type Cluster, type ClusterNode, countOf, isLive } from './cluster.js';
-import { type Finding, healthOf } from './health.js';
+import { type Cluster, countOf, isLive, type ListedNode } from './cluster.js';
+import { type HealthNote, healthOf } from './health.js';
 import { apiHeaders, apiKey, startKeyForm } from './key.js';
 import { readRates } from './rates.js';
 import { textElement } from './text.js';
@@ -15,18 +15,18 @@ const COLOURS = 8;
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
 
 async function refresh(): Promise<void> {
-  const findings = await load().catch((error: Error): Finding[] => {
+  const notes = await load().catch((error: Error): HealthNote[] => {
     const advice = `Check that it runs, or open the console of another node. (${error.message})`;
     return [{ level: 'bad', title: 'This node does not answer', advice }];
   });
-  showHealth(findings);
+  showHealth(notes);
   const rates = await readRates();
   byId('figure-published').textContent = rates ? format(rates.published) : '–';
   byId('figure-delivered').textContent = rates ? format(rates.delivered) : '–';
 }
 
 /** Shows the cluster. If it cannot be read, what was shown before stays, marked as stale. */
-async function load(): Promise<Finding[]> {
+async function load(): Promise<HealthNote[]> {
   let isStale = true;
   try {
     const answer = await fetch('/v1/cluster', { headers: apiHeaders(), signal: AbortSignal.timeout(5_000) });
@@ -45,13 +45,13 @@ async function load(): Promise<Finding[]> {
   }
 }
 
-function showHealth(findings: readonly Finding[]): void {
-  const list = byId('findings');
+function showHealth(notes: readonly HealthNote[]): void {
+  const list = byId('notes');
   // screen readers announce each change
-  if (list.dataset['shown'] === JSON.stringify(findings)) return;
-  list.dataset['shown'] = JSON.stringify(findings);
-  byId('health').dataset['level'] = findings[0]!.level;
-  const items = findings.map(({ level, title, advice }) => {
+  if (list.dataset['shown'] === JSON.stringify(notes)) return;
+  list.dataset['shown'] = JSON.stringify(notes);
+  byId('health').dataset['level'] = notes[0]!.level;
+  const items = notes.map(({ level, title, advice }) => {
     const item = document.createElement('li');
     item.append(textElement('b', title, level), ' ', textElement('span', advice));
     return item;
@@ -82,7 +82,7 @@ function patch(colour: string, width = ''): HTMLElement {
   return element;
 }
 
-function row(node: ClusterNode, colour: string, slots: number, isSelf: boolean): HTMLTableRowElement {
+function row(node: ListedNode, colour: string, slots: number, isSelf: boolean): HTMLTableRowElement {
   const id = textElement('td', node.id, 'id');
   id.prepend(patch(colour));
   if (isSelf) id.append(textElement('small', ' this node', 'quiet'));
@@ -113,7 +113,7 @@ function fact(label: string, text: string): HTMLElement {
 }
 
 /** Empty for a dead node. */
-function clientsOf(node: ClusterNode): string {
+function clientsOf(node: ListedNode): string {
   if (!isLive(node)) return '';
   return node.connections < 0 ? '?' : format(node.connections);
 }

@@ -1,19 +1,19 @@
 /** Says whether a cluster is healthy and, if not, what its operator should do. */
 import { type Cluster, countOf, isLive } from './cluster.js';
 
-export interface Finding {
+export interface HealthNote {
   readonly level: 'good' | 'warn' | 'bad';
   readonly title: string;
   readonly advice: string;
 }
 
-/** A finding names at most this many nodes, because the table lists them all. */
+/** A note names at most this many nodes, because the table lists them all. */
 const NAMED_MAX = 3;
 
-/** At least one finding, the most urgent first. */
-export function healthOf(cluster: Cluster): Finding[] {
-  const findings = [...outages(cluster), ...risks(cluster)];
-  if (findings.length > 0) return findings;
+/** At least one note, the most urgent first. */
+export function healthOf(cluster: Cluster): HealthNote[] {
+  const notes = [...outages(cluster), ...risks(cluster)];
+  if (notes.length > 0) return notes;
   const live = cluster.nodes.filter(isLive).length;
   const copies = countOf(cluster.copies, 'node');
   return [
@@ -21,7 +21,7 @@ export function healthOf(cluster: Cluster): Finding[] {
   ];
 }
 
-function* outages({ nodes, slots, acks }: Cluster): Generator<Finding> {
+function* outages({ nodes, slots, copies, acks }: Cluster): Generator<HealthNote> {
   const live = nodes.filter(isLive);
   const failed = nodes.filter(({ state }) => state === 'failed');
   const unowned = slots - live.reduce((sum, node) => sum + node.slots, 0);
@@ -33,7 +33,9 @@ function* outages({ nodes, slots, acks }: Cluster): Generator<Finding> {
           ? ''
           : 'The other nodes have taken over.';
     const advice = `Restart or replace ${addressesOf(failed)}. If the process runs, check the network. ${effect}`;
-    yield { level: 'bad', title: `${countOf(failed.length, 'node')} failed`, advice };
+    // a node that was replaced is still listed for a while
+    const level = live.length < copies || unowned > 0 ? 'bad' : 'warn';
+    yield { level, title: `${countOf(failed.length, 'node')} failed`, advice };
   }
   if (unowned > 0) {
     const advice =
@@ -42,10 +44,10 @@ function* outages({ nodes, slots, acks }: Cluster): Generator<Finding> {
   }
 }
 
-function* risks({ nodes, copies, wanted }: Cluster): Generator<Finding> {
+function* risks({ nodes, copies, wanted }: Cluster): Generator<HealthNote> {
   const live = nodes.filter(isLive);
   const inState = (state: string) => nodes.filter((node) => node.state === state);
-  const warn = (title: string, advice: string): Finding => ({ level: 'warn', title, advice });
+  const warn = (title: string, advice: string): HealthNote => ({ level: 'warn', title, advice });
   const suspect = inState('suspect');
   if (suspect.length > 0)
     yield warn(

@@ -16,6 +16,8 @@ export function startViewer(): void {
   const dataInput = byId<HTMLInputElement>('data');
   let client: Client | undefined;
   let channel = '';
+  // a list that shrinks would no longer be at its end, and stop scrolling along
+  new ResizeObserver(() => list.scrollTo(0, list.scrollHeight)).observe(list);
 
   byId('watch').addEventListener('submit', async (event) => {
     event.preventDefault();
