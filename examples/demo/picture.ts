@@ -29,6 +29,8 @@ async function photograph(address: string): Promise<void> {
     // without motion, no dot is caught on its way
     const page = await browser.newPage({
       viewport: { width: 1280, height: 800 },
+      // about as wide as a README is shown
+      deviceScaleFactor: 0.7,
       colorScheme: 'dark',
       reducedMotion: 'reduce',
     });
@@ -38,11 +40,12 @@ async function photograph(address: string): Promise<void> {
     await page.click('.card[data-node="1"] .kill');
     await page.locator('.card[data-node="1"]').waitFor({ state: 'detached' });
     await page.waitForFunction(() => document.getElementById('node-count')!.textContent === '3');
-    // gradients and shadows would triple the size of the file
+    // gradients and shadows make the file larger
     await page.evaluate(() => {
       document.body.style.background = 'var(--ground)';
       document.body.style.setProperty('--shadow', 'none');
     });
+    await page.mouse.move(0, 0);
     await page.screenshot({ path: PICTURE });
   } finally {
     await browser.close();

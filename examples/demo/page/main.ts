@@ -16,7 +16,6 @@ type ClientModule = typeof import('../../../lib/client/index.js');
 
 /** The fields of `GET /v1/cluster` that this page uses. */
 interface Cluster {
-  readonly iteration: string;
   readonly slots: number;
   readonly nodes: readonly {
     readonly id: string;
@@ -112,13 +111,10 @@ function chatOf(data: unknown, user: string | undefined): ChatData {
 }
 
 async function locate(room: string): Promise<void> {
-  const answer = await ask<{ slot: number; owner: { id: string } }>(
-    `/v1/locate/${encodeURIComponent(roomChannel(room))}`,
-  );
+  const answer = await ask<{ slot: number }>(`/v1/locate/${encodeURIComponent(roomChannel(room))}`);
   const entry = rooms.get(room);
   if (!answer || !entry) return;
   entry.slot = answer.slot;
-  entry.view.showOwner(numberOf(answer.owner.id), answer.slot);
 }
 
 function numberOf(id: string): number {
@@ -129,7 +125,9 @@ function showCluster(): void {
   if (!pulse) return;
   const { nodes, owners, slots } = cluster;
   const numbers = nodes.map((node) => numberOf(node.id));
-  halo.show(owners.map((owner) => (owner < 0 ? 0 : (numbers[owner] ?? 0))));
+  const ownerNumbers = owners.map((owner) => numbers[owner] ?? 0);
+  halo.show(ownerNumbers);
+  for (const { view, slot } of rooms.values()) if (slot >= 0) view.showOwner(ownerNumbers[slot]!, slot);
   const slotCounts = new Map(nodes.map((node) => [node.id, node.slots]));
   const you = { name: VIEWER, room: '', node: pulse.nodes.find((node) => node.url === servingUrl)?.number ?? 0 };
   crowd.show(pulse.nodes, [...pulse.users, you], slotCounts, slots, servingUrl || location.origin);
@@ -174,10 +172,9 @@ async function watchCluster(): Promise<void> {
   for (;;) {
     const answer = await ask<Cluster>('/v1/cluster');
     if (answer) {
-      const hasNewTable = answer.iteration !== cluster.iteration;
       cluster = answer;
       showCluster();
-      if (hasNewTable) for (const room of rooms.keys()) void locate(room);
+      for (const [room, { slot }] of rooms) if (slot < 0) void locate(room);
     }
     await new Promise((resolve) => setTimeout(resolve, CLUSTER_INTERVAL_MS));
   }

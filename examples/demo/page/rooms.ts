@@ -20,6 +20,8 @@ export class RoomView {
     title.textContent = name;
     this.#where.className = 'where';
     header.append(title, this.#where);
+    // a list that shrinks would no longer be at its end, and stop scrolling along
+    new ResizeObserver(() => this.#list.scrollTo(0, this.#list.scrollHeight)).observe(this.#list);
     this.element.className = 'room';
     this.element.append(header, this.#list, this.#form(name, publish));
   }
@@ -53,7 +55,7 @@ export class RoomView {
   showOwner(nodeNumber: number, slot: number): void {
     const dot = document.createElement('i');
     this.#where.dataset['node'] = colourIndex(nodeNumber);
-    this.#where.replaceChildren(dot, `slot ${slot}, node ${nodeNumber}`);
+    this.#where.replaceChildren(dot, nodeNumber === 0 ? `slot ${slot}` : `slot ${slot}, node ${nodeNumber}`);
   }
 
   #append(item: HTMLLIElement): void {
