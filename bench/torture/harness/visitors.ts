@@ -37,7 +37,7 @@ interface FinishedChannel {
   readonly position: string;
 }
 
-export class Visitors {
+export class TortureVisitors {
   readonly #cluster: TortureCluster;
   readonly #random: SeededRandom;
   readonly #finished: FinishedChannel[] = [];

@@ -8,7 +8,7 @@ import type { Message } from '../../../lib/client/index.js';
 import { SeededRandom } from '../../../lib/sim/world-random.js';
 import type { Payload } from '../clients/log.js';
 import type { TortureTestbed } from '../harness/testbed.js';
-import { Visitors } from '../harness/visitors.js';
+import { TortureVisitors } from '../harness/visitors.js';
 import { settleAndCheck, type TortureScenario } from '../scenario.js';
 import { mixedPublishers, mixedReaders, rooms, splitEvenly } from '../users.js';
 import { Nemesis } from './nemesis.js';
@@ -34,7 +34,7 @@ export const faults: TortureScenario = {
     const publishers = mixedPublishers(PUBLISHERS, MESSAGES_PER_SECOND, channels, random);
     await (await testbed.addClients({ name: 'publishers', publishers })).startPublishing();
     if (!testbed.network.canCut) say('without partitions, which need root');
-    const visitors = new Visitors(testbed.cluster, new SeededRandom(seed, 1));
+    const visitors = new TortureVisitors(testbed.cluster, new SeededRandom(seed, 1));
     testbed.onFault = (fault) => visitors.onFault(fault);
     const nemesis = new Nemesis(testbed, random);
     await nemesis.run(performance.now() + minutes * 60_000, say);

@@ -15,6 +15,7 @@ type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
 export class Deduplicator {
   readonly #entries: Entries;
+  readonly #idTtlMs: number;
   readonly #ids = new KnownIds();
   #producers = 0;
   /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
@@ -23,7 +24,8 @@ export class Deduplicator {
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
 
-  constructor(entries: Entries) {
+  constructor(entries: Entries, idTtlMs: number) {
+    this.#idTtlMs = idTtlMs;
     this.#entries = entries;
   }
 
@@ -52,14 +54,27 @@ export class Deduplicator {
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) {
       const hash = hashOf(channel, entry);
-      if (this.#ids.has(hash)) mayBeKnown = mayBeRemoved = true;
-      else this.#ids.add(hash);
+      // nodes forget removed ids at different times, so such an id proves nothing: the owner may rightly have taken it as new
+      mayBeKnown ||= this.#ids.has(hash);
+      this.#ids.add(hash);
     }
     if (!mayBeKnown) return null;
     // if no entry is found and none was removed, the message is new, and only arrived after others with higher numbers
     const { user, publisher, seq } = entry;
     const explicitId = hasId ? entry.explicitId : '';
-    return this.#entries.find(channel, { user, publisher, seq, explicitId }) ?? (mayBeRemoved ? 'removed' : null);
+    const known = this.#entries.find(channel, { user, publisher, seq, explicitId });
+    if (known === undefined) return mayBeRemoved ? 'removed' : null;
+    return seq === 0 && this.#isIdUsedAgain(entry, known, channel.limits.ageMs) ? null : known;
+  }
+
+  /**
+   * Whether an entry with the id of the one at `other` is a message of its own. An owner stores an id twice only if it has
+   * forgotten the first entry, and any owner has after `keptMs`, although a journal or a node that was away may still have it.
+   */
+  #isIdUsedAgain(entry: EntryReader, other: number, keptMs: number): boolean {
+    const { log, time } = entry;
+    const known = this.#entries.at(other);
+    return known.isOfLog(log) || Math.abs(known.time - time) > Math.max(keptMs, this.#idTtlMs);
   }
 
   /** `known` is the result of `add` for the entry at `address`. Hides the later of the two from history. */
@@ -98,7 +113,7 @@ export class Deduplicator {
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
     if (!ownsId(entry, channel.clearedStamp) || !this.hasId(channel, entry)) return;
     const duplicate = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
-    if (duplicate !== undefined) this.#hide(channel, duplicate);
+    if (duplicate !== undefined && !this.#isIdUsedAgain(entry, duplicate, 0)) this.#hide(channel, duplicate);
   }
 
   /** Retention removed messages of these producers, here or on another node. Call `hideDuplicatesOfRemoved` afterwards. */
@@ -161,8 +176,8 @@ export class Deduplicator {
     }
   }
 
-  tick(now: number, idTtlMs: number): void {
-    this.#ids.tick(now, idTtlMs);
+  tick(now: number): void {
+    this.#ids.tick(now, this.#idTtlMs);
   }
 }
 

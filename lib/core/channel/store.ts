@@ -38,8 +38,8 @@ export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt'> {
 export class ChannelStore {
   readonly options: ChannelsOptions;
   readonly entries = new Entries();
-  readonly deduplicator = new Deduplicator(this.entries);
-  readonly deletions = new Deletions(this.entries, this.deduplicator);
+  readonly deduplicator: Deduplicator;
+  readonly deletions: Deletions;
   readonly #ports: StorePorts;
   readonly #slots = new Map<Slot, SlotState>();
   readonly #channels = new Map<string, Channel>();
@@ -54,6 +54,8 @@ export class ChannelStore {
   constructor(options: ChannelsOptions, ports: StorePorts) {
     this.options = options;
     this.#ports = ports;
+    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs);
+    this.deletions = new Deletions(this.entries, this.deduplicator);
   }
 
   // what is held
@@ -275,7 +277,7 @@ export class ChannelStore {
 
   /** Forgets old ids, and frees the memory of removed entries, which moves others to new addresses. */
   tick(now: number): void {
-    this.deduplicator.tick(now, this.options.idTtlMs);
+    this.deduplicator.tick(now);
     this.entries.clean((from, to) => {
       const channel = this.channelAt(to);
       this.entries.partAt(channel, to).log.setAddress(this.entries.sOf(to), to);
