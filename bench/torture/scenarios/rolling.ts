@@ -17,13 +17,15 @@ export const rolling: TortureScenario = {
   run: (testbed, options) => restart(testbed, options, Array(options.times).fill(undefined)),
 };
 
-/** All nodes are restarted from another release, and then from this one. Most of the time, both releases share the cluster. */
+/** A cluster of an earlier release is upgraded to this one, and back. Most of the time, both releases share the cluster. */
 export const upgrade: TortureScenario = {
-  title: 'three nodes change to another release and back, at 500 messages/s to 300 users, history on disk',
-  testbed: { nodes: 3, network: 'loopback', onDisk: true },
+  title:
+    'three nodes change from an earlier release to this one and back, at 500 messages/s to 300 users, history on disk',
+  testbed: { nodes: 0, network: 'loopback', onDisk: true },
   async run(testbed, options) {
     if (options.release === undefined) throw new Error('which release? Build it in a folder, and add --release DIR');
-    return restart(testbed, options, [options.release, undefined]);
+    for (const name of ['n1', 'n2', 'n3']) await testbed.cluster.start(name, [], options.release);
+    return restart(testbed, options, [undefined, options.release]);
   },
 };
 
