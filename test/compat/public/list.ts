@@ -18,6 +18,12 @@ const PREFACE = `# All that is public. Every line has to stay true; \`npm run co
 `;
 
 const BOUND = /^(.*: (?:is|needs) only) (.*)$/;
+/** A line about one value also follows from the line about its whole type. */
+const WIDER: readonly (readonly [RegExp, string])[] = [
+  [/accepts (?:".*"|any \w+)$/, 'accepts string'],
+  [/accepts -?\d+$/, 'accepts number'],
+  [/(accepts|may be) (?:true|false)$/, '$1 boolean'],
+];
 
 /** A claim that allows these items, or fewer. */
 export function bound(subject: string, verb: 'is' | 'needs', items: Iterable<string>): string {
@@ -46,9 +52,7 @@ export function brokenLines(listed: readonly string[], found: readonly string[])
     const allowed = items?.split(', ') ?? [];
     return (
       facts.has(line) ||
-      facts.has(
-        line.replace(/accepts (?:".*"|any \w+)$/, 'accepts string').replace(/accepts -?\d+$/, 'accepts number'),
-      ) ||
+      WIDER.some(([narrow, wide]) => facts.has(line.replace(narrow, wide))) ||
       open.some((subject) => line.startsWith(subject) && /^[:.[<(]/.test(line.slice(subject.length))) ||
       (bounds.get(key ?? '') ?? []).some((now) => now.every((item) => allowed.includes(item)))
     );

@@ -70,10 +70,8 @@ export class TypeLines {
         this.#wordLists.set(name, type.types);
     }
     for (const { subject, name, symbol, isValue } of all) {
-      const first = all.find((other) => other.symbol === symbol)!;
       this.lines.add(`${subject}: exists`);
       if (isValue) this.lines.add(`${subject}: exists at run time`);
-      if (first.subject !== subject) continue;
       if (isValue) this.#addValue(subject, symbol);
       if (!(symbol.flags & ts.SymbolFlags.Type)) continue;
       const type = this.#checker.getDeclaredTypeOfSymbol(symbol);
