@@ -58,6 +58,7 @@ let networksMade = 0;
 
 export class NamespaceNetwork implements TortureNetwork {
   readonly canCut = true;
+  readonly outsideHost: string;
   readonly #id = `${process.pid}x${networksMade++}`;
   /** The namespace of the bridge. */
   readonly #hub = `${PREFIX}${this.#id}hub`;
@@ -70,6 +71,7 @@ export class NamespaceNetwork implements TortureNetwork {
   constructor() {
     removeStale();
     this.#subnet = freeSubnet();
+    this.outsideHost = `${this.#subnet}.254`;
     ip('netns', 'add', this.#hub);
     process.on('exit', this.#onExit);
     ip('-n', this.#hub, 'link', 'add', 'bridge0', 'type', 'bridge');
@@ -78,7 +80,7 @@ export class NamespaceNetwork implements TortureNetwork {
     const machineInterface = `hd${this.#id}`.slice(0, 15);
     ip('link', 'add', machineInterface, 'type', 'veth', 'peer', 'name', 'machine', 'netns', this.#hub);
     ip('-n', this.#hub, 'link', 'set', 'machine', 'master', 'bridge0', 'up');
-    ip('addr', 'add', `${this.#subnet}.254/24`, 'dev', machineInterface);
+    ip('addr', 'add', `${this.outsideHost}/24`, 'dev', machineInterface);
     ip('link', 'set', machineInterface, 'up');
   }
 

@@ -14,6 +14,8 @@ export interface Place {
 export interface TortureNetwork {
   /** If false, `cut` throws. */
   readonly canCut: boolean;
+  /** The address at which all places reach this process. */
+  readonly outsideHost: string;
   addNodePlace(name: string): Place;
   /** A place for clients: nothing listens there. */
   addPlace(name: string): Place;
@@ -32,6 +34,7 @@ export function loopbackPlace(name: string): Place {
 /** All processes use 127.0.0.1, so nothing can be cut off. */
 export class LoopbackNetwork implements TortureNetwork {
   readonly canCut = false;
+  readonly outsideHost = '127.0.0.1';
 
   readonly addNodePlace = loopbackPlace;
 

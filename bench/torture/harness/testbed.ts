@@ -12,6 +12,7 @@ import type { ClientsSetup } from '../clients/plan.js';
 import type { ClientProcess } from '../clients/process.js';
 import { checkFiles } from './check.js';
 import { TortureCluster } from './cluster.js';
+import { EventsApp } from './events.js';
 import { bestNetwork } from './namespaces.js';
 import { LoopbackNetwork, type Place, type TortureNetwork } from './network.js';
 import { HistoryFile } from './recorder.js';
@@ -27,6 +28,8 @@ export interface TortureTestbedSettings {
   readonly options?: readonly string[];
   /** Nodes keep their history on disk. */
   readonly onDisk?: boolean;
+  /** Nodes send their events to `app`. */
+  readonly sendsEvents?: boolean;
 }
 
 /** Limits that no run reaches. History then keeps all messages, so every gap is a failure. */
@@ -41,6 +44,7 @@ export interface ClientsPlan extends Partial<Omit<ClientsSetup, 'file'>> {
 export class TortureTestbed {
   readonly network: TortureNetwork;
   readonly cluster: TortureCluster;
+  readonly app = new EventsApp();
   readonly directory = mkdtempSync(join(tmpdir(), 'halod-history-'));
   /** Whether `close` keeps the history files, so that a violation can be investigated. */
   keep = false;
@@ -49,16 +53,20 @@ export class TortureTestbed {
   /** Records the faults that this process causes. */
   readonly #history: HistoryFile;
   readonly #files: string[] = [];
+  /** Of every node. */
+  readonly #options: string[];
 
   private constructor({ network, options = ENDLESS_HISTORY, onDisk }: TortureTestbedSettings) {
     this.network = network === 'loopback' ? new LoopbackNetwork() : bestNetwork();
-    this.cluster = new TortureCluster({ network: this.network, options, onDisk });
+    this.#options = [...options];
+    this.cluster = new TortureCluster({ network: this.network, options: this.#options, onDisk });
     this.#history = new HistoryFile(this.#newFile('faults'));
   }
 
   static async open(settings: TortureTestbedSettings): Promise<TortureTestbed> {
     const testbed = new TortureTestbed(settings);
     try {
+      if (settings.sendsEvents) testbed.#options.push(...(await testbed.app.listen(testbed.network.outsideHost)));
       if (settings.nodes > 0) await testbed.cluster.startAll(settings.nodes);
     } catch (error) {
       await testbed.close();
@@ -123,6 +131,7 @@ export class TortureTestbed {
 
   async close(): Promise<void> {
     for (const clients of this.#processes) clients.end();
+    await this.app.close();
     await this.cluster.close();
     this.#history.close();
     if (!this.keep) rmSync(this.directory, { recursive: true, force: true });

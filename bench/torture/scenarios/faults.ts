@@ -24,18 +24,20 @@ const HISTORY_MESSAGES = 1_000;
 
 export const faults: TortureScenario = {
   title: 'random faults on 5 nodes with a short history on disk, one every 10 s on average',
-  testbed: { nodes: 5, onDisk: true, options: ['--history', String(HISTORY_MESSAGES)] },
+  testbed: { nodes: 5, onDisk: true, sendsEvents: true, options: ['--history', String(HISTORY_MESSAGES)] },
   users: 200,
   async run(testbed, { users, seed, say, minutes }) {
     const random = new SeededRandom(seed);
     const channels = rooms(ROOMS);
-    for (const [i, readers] of splitEvenly(mixedReaders(users, channels, random), READER_PROCESSES).entries())
+    const allReaders = mixedReaders(users, channels, random);
+    for (const [i, readers] of splitEvenly(allReaders, READER_PROCESSES).entries())
       await testbed.addClients({ name: `readers${i + 1}`, readers });
     const publishers = mixedPublishers(PUBLISHERS, MESSAGES_PER_SECOND, channels, random);
     await (await testbed.addClients({ name: 'publishers', publishers })).startPublishing();
     if (!testbed.network.canCut) say('without partitions, which need root');
     const visitors = new TortureVisitors(testbed.cluster, new SeededRandom(seed, 1));
     testbed.onFault = (fault) => visitors.onFault(fault);
+    testbed.app.start(testbed.cluster.urls, seed);
     const nemesis = new Nemesis(testbed, random);
     await nemesis.run(performance.now() + minutes * 60_000, say);
     await testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
@@ -43,20 +45,21 @@ export const faults: TortureScenario = {
     say('calm: all nodes agree');
     await pause(1_000); // publishing goes on a little longer, now without faults
     const visited = await visitors.finish();
+    const online = await testbed.app.finish(allReaders);
     const unacked = new Set<string>();
     const { figures, ...verdict } = await settleAndCheck(testbed, LAST_DELIVERY_TIMEOUT_MS, {
       add: (event) => {
         if (event.kind === 'pub-unknown' || event.kind === 'pub-fail') unacked.add(`${event.ch} ${event.p} ${event.n}`);
       },
     });
-    const failures = [...verdict.failures, ...visited.failures];
+    const failures = [...verdict.failures, ...visited.failures, ...online.failures];
     // over HTTP, the order of messages is not guaranteed
     const orderedPublishers = new Set(publishers.filter(({ via }) => via !== 'http').map(({ name }) => name));
     let listed = 0;
     for (const room of channels) listed += await checkHistory(testbed, room, orderedPublishers, unacked, failures);
     const counts = [...nemesis.counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
     const history = { name: 'messages that every node lists at the end', value: listed };
-    return { failures, figures: [...counts, ...figures, ...visited.figures, history] };
+    return { failures, figures: [...counts, ...figures, ...visited.figures, ...online.figures, history] };
   },
 };
 
