@@ -75,7 +75,7 @@ export class HalodError extends Error {
   override readonly name = 'HalodError';
   readonly code: ErrorCode;
 
-  constructor(code: ErrorCode, message: string) {
+  constructor(code: ErrorCode, message: string = code) {
     super(message);
     this.code = code;
   }
