@@ -22,10 +22,12 @@ import {
   type PublishOptions,
   type SubscribeOptions,
 } from './options.js';
+import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { SharedChannel } from './shared-channel.js';
 import type { Subscribed, Subscription } from './subscription.js';
-import { TransportSelector } from './transports/transport-selector.js';
+import { TokenSource } from './token-source.js';
+import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
 /** `T` is the type of the data in the user's own channel. */
 export interface ClientEvents<T = unknown> {
@@ -49,21 +51,26 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * received all their messages.
    */
   readonly #ended = new Map<string, SharedChannel>();
-  readonly #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
-  readonly #getToken: (() => Promise<string> | string) | undefined;
+  #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
+  readonly #tokens: TokenSource | undefined;
+  #stopWatching: (() => void) | undefined;
 
-  constructor(urls: string | readonly string[], options: ClientOptions = {}) {
+  constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
     const { user = '', token, getToken, apiKey, state } = options;
-    const transports = new TransportSelector(checkTransports(options.transports), {
+    const names = checkTransports(options.transports ?? platform.transports);
+    const loaders = names.map((name) => loaderOf(name, platform, apiKey));
+    const transports = new TransportSelector(loaders, {
       apiKey,
+      user,
+      parseJson: platform.parseJson,
       clientAgeMs: startAgeClock(),
       positionOf: (channel) => this.#core.readers.positionOf(channel),
       presenceOf: (channel) => this.#core.readers.membersOf(channel)?.requestAt(runtime.now()),
     });
     const runtime: Runtime = new Runtime(transports);
     this.#runtime = runtime;
-    this.#getToken = getToken;
+    this.#tokens = getToken && new TokenSource(getToken);
     const tokenSource = getToken ? 'callback' : token === undefined ? 'none' : { value: token };
     this.#core = new ClientCore(
       {
@@ -72,10 +79,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         // a token already names the user
         user: tokenSource === 'none' ? checkUser(user) : '',
         token: tokenSource,
+        hasApiKey: apiKey !== undefined,
       },
       {
         ...runtime.ports,
-        requestToken: () => void this.#fetchToken(),
+        requestToken: () => this.#requestToken(),
         onState: (value) => this.#onState(value),
         onMessage: (channel, message) => this.#deliver(channel, message),
         onGap: (gap, before) => this.#onGap(gap, before),
@@ -96,6 +104,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     // start later, so that listeners added right after `connect` get all events
     queueMicrotask(() => {
       if (this.state.state === 'closed') return;
+      this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
       this.#core.start(runtime.now());
       runtime.reschedule();
     });
@@ -105,12 +114,28 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#core.state;
   }
 
-  /** Resolves once all subscriptions are active, so that they get every message published from then on. */
-  ready(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#readyWaiters.push({ resolve, reject });
+  /**
+   * Resolves once all subscriptions are active, so that they get every message published from then on. With `timeoutMs` it
+   * rejects after that time, with the reason why it still waits. The client keeps trying all the same.
+   */
+  ready({ timeoutMs }: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    return new Promise<void>((resolve, reject) => {
+      const waiter = { resolve, reject };
+      const giveUp = (): void => {
+        this.#readyWaiters = this.#readyWaiters.filter((other) => other !== waiter);
+        reject(new HalodError('timeout', `not ready in time: ${this.state.reason}`));
+      };
+      // a longer delay, such as Infinity, would make the timer fire at once
+      if (timeoutMs !== undefined && timeoutMs < 2 ** 31) timer = setTimeout(giveUp, timeoutMs);
+      this.#readyWaiters.push(waiter);
       this.#settleReadyWaiters();
-    });
+    }).finally(() => clearTimeout(timer));
+  }
+
+  /** Replaces the connection without losing a message. Browsers report a change of network by themselves, but React Native does not. */
+  networkChanged(): void {
+    this.#check(true);
   }
 
   /**
@@ -212,7 +237,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (!this.emit('gap', gap) && shared === undefined && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 
+  #check(hasNetworkChanged: boolean): void {
+    this.#core.check(hasNetworkChanged, this.#runtime.now());
+    this.#runtime.reschedule();
+  }
+
   #onState(state: ClientState): void {
+    if (state.state === 'closed') {
+      this.#stopWatching?.();
+      this.#tokens?.stop();
+    }
     const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
     if (state.state === 'closed' && state.error !== undefined && !isHeard) warnUnheard(asError(state.error));
     this.#settleReadyWaiters();
@@ -222,7 +256,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (!this.emit('error', error)) warnUnheard(error);
   }
 
-  #setPresence(channel: string, changes: PresenceState): void {
+  #setPresence(channel: string, changes: object): void {
     const state = { ...(this.#core.readers.membersOf(channel)?.state as PresenceState | undefined), ...changes };
     checkState(state);
     this.#core.readers.setState(channel, state, this.#runtime.now());
@@ -263,16 +297,19 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     }
   }
 
-  async #fetchToken(): Promise<void> {
-    try {
-      const token = await this.#getToken!();
-      if (typeof token !== 'string' || token === '') throw new TypeError('getToken did not return a token');
-      this.#core.setToken(token, this.#runtime.now());
-    } catch (error) {
-      this.#report(error as Error);
-      this.#core.tokenFailed((error as Error).message, this.#runtime.now());
-    }
-    this.#runtime.reschedule();
+  #requestToken(): void {
+    const runtime = this.#runtime;
+    void this.#tokens!.request(
+      (token) => {
+        this.#core.setToken(token, runtime.now());
+        runtime.reschedule();
+      },
+      (error) => {
+        this.#report(error);
+        this.#core.tokenFailed(error.message, runtime.now());
+        runtime.reschedule();
+      },
+    );
   }
 }
 

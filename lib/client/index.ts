@@ -1,5 +1,6 @@
-/** `halod/client`: the client for browsers and Node. */
+/** `halod/client` for Node, Bun and Deno. */
 import { Client } from './client.js';
+import { NODE } from './node-platform.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
 import { Publisher } from './publisher.js';
 
@@ -8,22 +9,12 @@ import { Publisher } from './publisher.js';
  * the type of data in the user's own channel, `@<user>`.
  */
 export function connect<T = unknown>(urls: string | readonly string[], options?: ClientOptions): Client<T> {
-  return new Client<T>(urls, options);
+  return new Client<T>(NODE, urls, options);
 }
 
 /** A client for app servers. It only publishes, and is optimised for many messages. */
 export function publisher(urls: string | readonly string[], options?: PublisherOptions): Publisher {
-  return new Publisher(urls, options);
+  return new Publisher(NODE, urls, options);
 }
 
-export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/client.js';
-export { EXPLAINED_ERRORS as ERRORS } from '../wire/error-meanings.js';
-export { type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
-export type { History, HistoryOptions, Presence } from '../wire/queries.js';
-export { slotOf } from '../wire/slot.js';
-export type { Client, ClientEvents } from './client.js';
-export type { ClientGap, ClientState, ExportedState } from './core/ports.js';
-export type { ClientOptions, PresenceState, PublisherOptions, PublishOptions, SubscribeOptions } from './options.js';
-export type { OutgoingMessage, Publisher } from './publisher.js';
-export type { Subscribed, Subscription, SubscriptionEvents } from './subscription.js';
-export type { TransportName } from './transports/transport.js';
+export * from './browser.js';

@@ -2,43 +2,43 @@
 import type { ErrorBody } from '../wire/errors.js';
 import { HalodError } from '../wire/errors.js';
 import type { ExportedState } from './core/ports.js';
+import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
-import { TRANSPORTS } from './transports/transport-selector.js';
 
 export interface ClientOptions {
   /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. Ignored if there is a token. */
-  readonly user?: string;
+  readonly user?: string | undefined;
   /** A JWT. */
-  readonly token?: string;
+  readonly token?: string | undefined;
   /** Returns a JWT. Called at the start, and again when a node refuses the current token, or refuses a channel with it. */
-  readonly getToken?: () => Promise<string> | string;
-  /** The API key of an app, which allows everything. In browsers it does not work over WebSocket, only with sse and poll. */
-  readonly apiKey?: string;
+  readonly getToken?: (() => Promise<string> | string) | undefined;
+  /** The API key of an app, which allows everything. Browsers and workers cannot send it over WebSocket, so they use HTTP. */
+  readonly apiKey?: string | undefined;
   /** `true`: any node serves this client, instead of redirecting it to the owner of its channel. Default false. */
-  readonly relay?: boolean;
+  readonly relay?: boolean | undefined;
   /** Where to start reading the user's own channel: `now` (default), `start` (the oldest message kept), or after a position. */
-  readonly after?: 'now' | 'start' | (string & {});
+  readonly after?: 'now' | 'start' | (string & {}) | undefined;
   /** Which transports to try, in this order. Default: websocket, sse, poll. */
-  readonly transports?: readonly TransportName[];
+  readonly transports?: readonly TransportName[] | undefined;
   /** The result of `exportState` in an earlier process. */
-  readonly state?: ExportedState;
+  readonly state?: ExportedState | undefined;
   /**
    * How long a publish is retried before it fails. Default 30 s. Use at most a few minutes, because nodes later forget which
    * messages they have had, and then refuse a retry, or store a message with an `id` twice.
    */
-  readonly publishDeadlineMs?: number;
+  readonly publishDeadlineMs?: number | undefined;
   /** The wait before the client connects again is random × min(cap, base × 2^tries). Defaults: 200 ms and 10 s. */
-  readonly backoffBaseMs?: number;
-  readonly backoffCapMs?: number;
+  readonly backoffBaseMs?: number | undefined;
+  readonly backoffCapMs?: number | undefined;
 }
 
 export interface SubscribeOptions {
   /** `now`, `start`, or a position after which to resume. Default: the position in the client's option `state`, or else `now`. */
-  readonly after?: 'now' | 'start' | (string & {});
+  readonly after?: 'now' | 'start' | (string & {}) | undefined;
   /** Instead of `after`: the number of newest messages to begin with. */
-  readonly last?: number;
+  readonly last?: number | undefined;
   /** Also report who reads the channel. An object is this user's state, which others see, such as `{ status: 'online' }`. */
-  readonly presence?: boolean | PresenceState;
+  readonly presence?: boolean | PresenceState | object | undefined;
 }
 
 export type PresenceState = Readonly<Record<string, unknown>>;
@@ -48,30 +48,34 @@ export interface PublishOptions {
    * Makes it harmless to publish the same message again, even from another process, because a channel keeps only one message
    * for each id. Messages with an id are sent one at a time, so each costs a round trip. The client's own retries do not need it.
    */
-  readonly id?: string;
+  readonly id?: string | undefined;
   /**
    * `false`: the message only goes to current readers and is not stored, which is useful for "is typing" and cursors. It may be
    * lost, and its result has `copies: 0`.
    */
-  readonly keep?: boolean;
+  readonly keep?: boolean | undefined;
   /**
    * `true`: this is the last message of the channel, and its readers' iterators end after it, or without it if `data` is null.
    * `error`: they fail instead, with `data` as the reason. The channel then refuses messages until its history has expired.
    */
-  readonly end?: boolean | 'error';
+  readonly end?: boolean | 'error' | undefined;
 }
 
 /** Options without a description are as in `ClientOptions`. */
 export interface PublisherOptions {
-  readonly apiKey?: string;
-  readonly token?: string;
-  readonly getToken?: () => Promise<string> | string;
-  readonly publishDeadlineMs?: number;
-  readonly backoffBaseMs?: number;
-  readonly backoffCapMs?: number;
+  readonly apiKey?: string | undefined;
+  readonly token?: string | undefined;
+  readonly getToken?: (() => Promise<string> | string) | undefined;
+  readonly publishDeadlineMs?: number | undefined;
+  readonly backoffBaseMs?: number | undefined;
+  readonly backoffCapMs?: number | undefined;
   /** Called once if the nodes refuse this publisher permanently. */
-  readonly onRefused?: (error: ErrorBody) => void;
+  readonly onRefused?: ((error: ErrorBody) => void) | undefined;
 }
+
+/** Its groups are the `s` of a secure scheme, the host, the port and the path. */
+const NODE_URL =
+  /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
 
 /** @throws HalodError `bad-request` */
 export function checkUrls(urls: string | readonly string[]): string[] {
@@ -80,25 +84,27 @@ export function checkUrls(urls: string | readonly string[]): string[] {
   return [...new Set(list.map(checkUrl))];
 }
 
-/** Accepts a URL, or `host:port`. In a browser also a path, which means the page's own site. */
+/**
+ * Accepts a URL, or `host:port`. In a browser also a path, which means the page's own site. It does not use the class `URL`, of
+ * which React Native implements only a part.
+ */
 function checkUrl(text: string): string {
-  try {
-    const url = text.startsWith('/')
-      ? new URL(text, globalThis.location?.origin)
-      : new URL(/^[a-z]+:\/\//i.test(text) ? text : `http://${text}`);
-    const protocol = url.protocol.replace(/^ws/, 'http');
-    if (/^https?:$/.test(protocol)) return `${protocol}//${url.host}${url.pathname.replace(/\/+$/, '')}`;
-  } catch {
-    // not a URL
+  let url = String(text).trim();
+  if (url.startsWith('/'))
+    url = `${url.startsWith('//') ? globalThis.location?.protocol : globalThis.location?.origin}${url}`;
+  else if (!/^[a-z]+:\/\//i.test(url)) url = `http://${url}`;
+  const [, secure, host, port = '', path] = NODE_URL.exec(url) ?? [];
+  if (typeof text === 'string' && host !== undefined && Number(port) < 65_536) {
+    const portPart = port === '' || port === (secure ? '443' : '80') ? '' : `:${port}`;
+    return `http${secure}://${host}${portPart}`.toLowerCase() + path!.replace(/\/+$/, '');
   }
   throw new HalodError('bad-request', `${JSON.stringify(text)} is not the http or https address of a node`);
 }
 
 /** @throws HalodError `bad-request` */
-export function checkTransports(names: readonly TransportName[] | undefined): readonly TransportName[] {
-  if (names === undefined) return TRANSPORTS;
-  if (names.length === 0 || !names.every((name) => TRANSPORTS.includes(name))) {
-    throw new HalodError('bad-request', `transports must be some of ${TRANSPORTS.join(', ')}`);
+export function checkTransports(names: readonly TransportName[]): readonly TransportName[] {
+  if (names.length === 0 || !names.every((name) => WEB.transports.includes(name))) {
+    throw new HalodError('bad-request', `transports must be some of ${WEB.transports.join(', ')}`);
   }
   return names;
 }

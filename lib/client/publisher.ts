@@ -3,18 +3,20 @@
  * answer for each. For speed, `send` takes one object and one callback. Only `publish` and `publishMany` create promises.
  */
 /// <reference lib="esnext.disposable" preserve="true" />
+import { warnUnheard } from '../wire/backlog.js';
 import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
 import { checkChannel, checkId } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
 import { slotOf } from '../wire/slot.js';
-import { backoffMs } from './core/backoff.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
 import { checkUrls, type PublisherOptions } from './options.js';
+import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
-import { TransportSelector } from './transports/transport-selector.js';
+import { TokenSource } from './token-source.js';
+import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
 export interface OutgoingMessage {
   readonly channel: string;
@@ -23,11 +25,11 @@ export interface OutgoingMessage {
    * A channel keeps only one message per id, whichever process publishes it. A message with an id is only sent while no other
    * message to its channel is in flight, so each one costs a round trip.
    */
-  readonly id?: string;
+  readonly id?: string | undefined;
   /** `false`: the message only goes to current readers, is not stored, and may be lost. */
-  readonly keep?: boolean;
+  readonly keep?: boolean | undefined;
   /** `true`: this message ends the channel. `error`: it ends the channel too, and readers get `data` as an error. */
-  readonly end?: boolean | 'error';
+  readonly end?: boolean | 'error' | undefined;
 }
 
 /** How long to wait for the answer to `GET /v1/cluster`. */
@@ -37,15 +39,20 @@ export class Publisher {
   readonly #core: PublisherCore;
   readonly #runtime: Runtime;
   readonly #options: PublisherOptions;
+  readonly #tokens: TokenSource | undefined;
   #token: string | undefined;
 
-  constructor(urls: string | readonly string[], options: PublisherOptions = {}) {
+  constructor(platform: Platform, urls: string | readonly string[], options: PublisherOptions = {}) {
     const { apiKey, token, getToken } = options;
     this.#options = options;
     this.#token = token;
+    this.#tokens = getToken && new TokenSource(getToken);
+    // where a WebSocket cannot work at all, it publishes with POST, as the transport `poll` does
+    const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
     const runtime = new Runtime(
-      new TransportSelector(['websocket'], {
+      new TransportSelector([load], {
         apiKey,
+        parseJson: platform.parseJson,
         clientAgeMs: startAgeClock(),
         positionOf: () => undefined,
         presenceOf: () => undefined,
@@ -63,9 +70,9 @@ export class Publisher {
       {
         ...runtime.ports,
         fetchTable: (url) => void this.#fetchTable(url),
-        requestToken: () => void this.#fetchToken(),
+        requestToken: () => this.#requestToken(),
         onRefused: (error) => {
-          runtime.stop();
+          void this.close();
           options.onRefused?.(error);
         },
       },
@@ -137,6 +144,7 @@ export class Publisher {
   async close(): Promise<void> {
     this.#core.close();
     this.#runtime.stop();
+    this.#tokens?.stop();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -145,31 +153,37 @@ export class Publisher {
 
   async #fetchTable(url: string): Promise<void> {
     let table: ClusterTable | undefined;
+    const abort = new AbortController();
+    const timer = setTimeout(() => abort.abort(), TABLE_TIMEOUT_MS);
     try {
       const { apiKey } = this.#options;
       const bearer = apiKey ?? this.#token;
       const headers: Record<string, string> = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
-      const response = await fetch(`${url}/v1/cluster`, { headers, signal: AbortSignal.timeout(TABLE_TIMEOUT_MS) });
+      const response = await fetch(`${url}/v1/cluster`, { headers, signal: abort.signal });
       if (response.ok) table = (await response.json()) as ClusterTable;
       // if the token does not allow the publisher to read the table, it sends through any node
       else await response.body?.cancel();
     } catch {
       // the core tries the next address
     }
+    clearTimeout(timer);
     this.#core.tableFetched(table, this.#runtime.now());
     this.#runtime.reschedule();
   }
 
-  async #fetchToken(): Promise<void> {
-    for (let tries = 0; !this.#core.isClosed; tries++) {
-      try {
-        this.#token = await this.#options.getToken!();
-        this.#core.setToken(this.#token, this.#runtime.now());
-        return this.#runtime.reschedule();
-      } catch {
-        const waitMs = backoffMs(CLIENT_LIMITS, tries, Math.random());
-        await new Promise((resolve) => setTimeout(resolve, waitMs));
-      }
-    }
+  #requestToken(): void {
+    const runtime = this.#runtime;
+    void this.#tokens!.request(
+      (token) => {
+        this.#token = token;
+        this.#core.setToken(token, runtime.now());
+        runtime.reschedule();
+      },
+      (error) => {
+        warnUnheard(error);
+        this.#core.tokenFailed(runtime.now());
+        runtime.reschedule();
+      },
+    );
   }
 }

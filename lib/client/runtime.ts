@@ -29,7 +29,8 @@ export function startAgeClock(): () => number {
 const TIMER_MS_MAX = 3_600_000;
 
 /** Runs a task at the end of this turn of the event loop. */
-const afterTurn: (task: () => void) => void = typeof setImmediate === 'function' ? setImmediate : queueMicrotask;
+const afterTurn: (task: () => void) => void =
+  (globalThis as { setImmediate?: typeof queueMicrotask }).setImmediate ?? queueMicrotask;
 
 export class Runtime {
   readonly ports: ConnectionPorts = {
@@ -107,6 +108,8 @@ export class Runtime {
 }
 
 function randomName(bytes: number): string {
-  const text = encodeBase64(crypto.getRandomValues(new Uint8Array(bytes)));
+  const array = new Uint8Array(bytes);
+  // React Native has no `crypto`; these names must be unique, but need not be secret
+  const text = encodeBase64(globalThis.crypto?.getRandomValues?.(array) ?? array.map(() => Math.random() * 256));
   return text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
 }

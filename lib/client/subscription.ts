@@ -67,7 +67,7 @@ export interface ClientCalls {
     presence(channel: string): Promise<Presence>;
   };
   /** Changes this client's state in the channel. */
-  setPresence(state: PresenceState): void;
+  setPresence(state: object): void;
   /** Whether the client has a listener for the gaps of all channels. */
   readonly listensToGaps: () => boolean;
   /** Lets the client emit a gap that only one subscription has. */
@@ -149,7 +149,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * Changes the state that others see of this user in the channel. Fields that are not mentioned stay as they are, and undefined
    * removes a field. If the subscription was made without the option `presence`, it reports the members from now on.
    */
-  setPresence(state: PresenceState): void {
+  setPresence(state: PresenceState | object): void {
     if (!this.#isClosed) this.#calls.setPresence(state);
   }
 

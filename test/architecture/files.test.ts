@@ -5,7 +5,7 @@ import test from 'ava';
 import { ROOT, sourcesBelow } from './sources.js';
 
 /** The main entry points of the package. Only these files may use `export *`. */
-const ENTRY_POINTS = ['lib/index.ts', 'lib/client/index.ts'];
+const ENTRY_POINTS = ['lib/index.ts', 'lib/client/index.ts', 'lib/client/react-native.ts'];
 
 const FOLDERS = ['lib', 'test', 'bench', 'examples'];
 

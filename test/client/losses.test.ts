@@ -219,6 +219,14 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     },
   );
 
+  test.serial(`${transport}: an app with the API key reads the channel of the user it names`, async (t) => {
+    const { node } = await start(t, { apiKey: 'the-key-of-the-app' });
+    await node.publish('@alice', 'missed');
+    const app = connect(node.url, { apiKey: 'the-key-of-the-app', user: 'alice', after: 'start', transports });
+    t.teardown(() => app.close());
+    t.like(await new Promise((resolve) => app.on('message', resolve)), { data: 'missed' });
+  });
+
   test.serial(`${transport}: a user who is known by a cookie resumes her own channel`, async (t) => {
     const { node, client } = await start(t, { authenticate: () => ({ user: 'alice' }) }, { transports });
     await client.ready();

@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net';
 import test from 'ava';
 import fc from 'fast-check';
 import { WebSocketServer } from 'ws';
+import { NODE } from '../../lib/client/node-platform.js';
 import { decodeAllData, decodeFrame, encodeItems, encodeMessage } from '../../lib/client/transports/json.js';
 import { SseParser } from '../../lib/client/transports/sse-events.js';
 import type { TransportConnection } from '../../lib/client/transports/transport.js';
@@ -97,9 +98,15 @@ test('bytes come back as bytes, and a frame without a message fails with `bad-js
 test('a WebSocket closes even if the reason is longer than a close frame allows', async (t) => {
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1' });
   await once(server, 'listening');
-  const open = await loadWebSocket();
+  const open = await loadWebSocket(NODE, undefined);
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const context = { apiKey: undefined, clientAgeMs: () => 0, positionOf: () => undefined, presenceOf: () => undefined };
+  const context = {
+    apiKey: undefined,
+    parseJson: JSON.parse,
+    clientAgeMs: () => 0,
+    positionOf: () => undefined,
+    presenceOf: () => undefined,
+  };
   const accepted = once(server, 'connection');
   const connection = await new Promise<TransportConnection>((resolve) => {
     const events = { onWorking: () => {}, onOpen: () => resolve(opened), onMessage: () => {}, onClose: () => {} };

@@ -4,7 +4,7 @@
  */
 import type { ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
-import { Connection, errorOfClose, heartbeatAt, reactionToClose } from './connection.js';
+import { Connection, errorOfClose, heartbeatAt, openMsAfter, reactionToClose, renewsTokenAfter } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import { NodeSelector } from './node-selector.js';
 import type { ClientCoreOptions, ClientPorts, ClientState } from './ports.js';
@@ -50,6 +50,10 @@ export class ConnectionManager {
   /** Consecutive token refusals. */
   #tokenTries = 0;
   #tokenRequested = false;
+  /** Consecutive connections that a node has refused for now. */
+  #refusals = 0;
+  /** How many attempts to open a socket have timed out since the network was last fast. */
+  #timeouts = 0;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, hooks: ConnectionManagerHooks) {
     this.#options = options;
@@ -92,6 +96,8 @@ export class ConnectionManager {
   onOpen(id: number, now: number): void {
     const c = this.find(id);
     if (c === undefined || c.phase !== 'opening') return;
+    // `heardAt` is still the time when the attempt began
+    if (now - c.heardAt < CLIENT_LIMITS.openMs / 2) this.#timeouts = 0;
     c.phase = 'greeting';
     c.heardAt = now;
     c.deadlineAt = now + CLIENT_LIMITS.connectMs;
@@ -109,6 +115,7 @@ export class ConnectionManager {
     c.readyAt = now;
     c.deadlineAt = NEVER;
     this.#tokenTries = 0;
+    this.#refusals = 0;
     this.#nodeSelector.setFallbacks(m.next);
     this.#nodeSelector.allow(c.url);
     this.#hooks.onReady(c, m.user);
@@ -182,12 +189,16 @@ export class ConnectionManager {
       this.next = null;
       this.#hooks.onLost(c);
       if (reaction === 'token') this.renewToken();
-      return this.#onMainReady(this.main!, now, `the new connection was lost (${code})`);
+      const main = this.main!;
+      if (main.doubtedAt !== undefined && main.heardAt <= main.doubtedAt) return this.#expire(main, now);
+      return this.#onMainReady(main, now, `the new connection was lost (${code})`);
     }
     this.main = null;
     this.#hooks.onLost(c);
     if (this.next !== null) return this.#promoteNext(now);
     if (reaction === 'token' || reaction === 'stop') return this.#onRefusal(reaction, code, reason, now);
+    const isRefused = c.phase === 'greeting' && code >= CLOSE.internal && this.#options.token === 'callback';
+    if (isRefused && renewsTokenAfter(++this.#refusals)) this.#token = undefined;
     const waitMs =
       readyMs === undefined
         ? this.#nodeSelector.backoffAfterFailure()
@@ -197,6 +208,24 @@ export class ConnectionManager {
     this.#plannedMove = null;
     const what = c.phase === 'opening' ? 'no connection' : 'the connection was lost';
     this.#setState({ state: 'connecting', reason: `${what} (${code}${reason && `: ${reason}`})` });
+  }
+
+  /**
+   * The platform says that connections may have died unnoticed. The client stops waiting to connect. A ready connection is
+   * replaced by a move, which does no harm if it was alive: at once if the network has changed, otherwise if a ping is unanswered.
+   */
+  check(hasNetworkChanged: boolean, now: number): void {
+    if (hasNetworkChanged) {
+      this.#nodeSelector.onNetworkChange();
+      if (this.next !== null) this.#giveUp(this.next, 'the network has changed', now);
+      if (this.main !== null && this.main.phase !== 'ready') this.#giveUp(this.main, 'the network has changed', now);
+    }
+    if (this.#connectAt !== NEVER && this.#tokenTries === 0) this.#connectAt = now;
+    const main = this.readyMain;
+    if (main === null || this.next !== null) return;
+    main.doubtedAt ??= now;
+    if (hasNetworkChanged) this.#replace(main, now);
+    else this.#ports.send(main.id, { type: 'ping' });
   }
 
   setToken(token: string, now: number): void {
@@ -238,7 +267,7 @@ export class ConnectionManager {
   nextWakeAt(): number {
     let at = this.#connectAt;
     if (this.next === null) {
-      if (this.main?.phase === 'ready') at = Math.min(at, this.#plannedMove?.at ?? NEVER);
+      if (this.main?.phase === 'ready') at = Math.min(at, this.#plannedMove?.at ?? NEVER, this.#replaceAt(this.main));
     } else at = Math.min(at, this.next.deadlineAt, this.#plannedMove?.deadlineAt ?? NEVER);
     if (this.main !== null) at = Math.min(at, this.main.deadlineAt, this.#heartbeatAt(this.main));
     return at;
@@ -262,10 +291,31 @@ export class ConnectionManager {
       if (now >= next.deadlineAt || now >= (this.#plannedMove?.deadlineAt ?? NEVER)) this.#expire(next, now);
       return;
     }
-    if (main?.phase !== 'ready' || this.#plannedMove === null || now < this.#plannedMove.at) return;
+    if (main?.phase !== 'ready') return;
+    if (now >= this.#replaceAt(main)) {
+      if (main.heardAt > main.doubtedAt!) main.doubtedAt = undefined;
+      else this.#replace(main, now);
+    }
+    if (this.#plannedMove === null || now < this.#plannedMove.at) return;
     const { reason, url, relay } = this.#plannedMove;
     this.next = this.#open(url, relay, 0, now);
     this.#setState({ state: 'moving', reason, url, silent: false });
+  }
+
+  #replaceAt({ doubtedAt = NEVER }: Connection): number {
+    return doubtedAt + CLIENT_LIMITS.doubtMs;
+  }
+
+  /** Plans a move for now: where the node has asked the client to go, or else to the same address. */
+  #replace(c: Connection, now: number): void {
+    const { url, relay } = this.#plannedMove ?? c;
+    this.#plannedMove = {
+      reason: 'checking the connection',
+      url,
+      relay,
+      at: now,
+      deadlineAt: now + CLIENT_LIMITS.connectMs,
+    };
   }
 
   /** Closes a connection, and reacts as if the node had closed it with `goingAway`. */
@@ -275,6 +325,7 @@ export class ConnectionManager {
   }
 
   #expire(c: Connection, now: number): void {
+    if (c.phase === 'opening') this.#timeouts++;
     this.#ports.close(c.id, CLOSE.timeout, 'no answer in time');
     // after `CLOSED_ABNORMALLY` the client avoids the node for a while
     this.onClose(c.id, c.phase === 'ready' ? CLOSE.timeout : CLOSED_ABNORMALLY, 'no answer in time', now);
@@ -306,7 +357,7 @@ export class ConnectionManager {
   }
 
   #open(url: string, relay: boolean, redirects: number, now: number): Connection {
-    const c = new Connection(++this.#lastId, url, relay, redirects, now);
+    const c = new Connection(++this.#lastId, url, relay, redirects, now, openMsAfter(this.#timeouts));
     this.#ports.open(c.id, url);
     return c;
   }
@@ -316,6 +367,7 @@ export class ConnectionManager {
    * `relay`, to be redirected to the owner.
    */
   #onMainReady(c: Connection, now: number, reason = 'connected'): void {
+    c.doubtedAt = undefined;
     this.#plannedMove = null;
     if (c.relay && !this.#options.relay) {
       const at = now + CLIENT_LIMITS.retryHomeMs * (1 + this.#ports.random.next());

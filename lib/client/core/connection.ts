@@ -1,7 +1,7 @@
 /** The state of one connection of a client, when to ping it, and how to react when it is closed. */
 import { CLOSE, ERRORS, type ErrorCode } from '../../wire/errors.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
-import { CLIENT_LIMITS } from './limits.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ChannelReader } from './reader.js';
 
 /** `opening`: no socket yet. `greeting`: the client has sent `connect` and waits for `connected`. `ready`: in use. */
@@ -32,6 +32,10 @@ export class Connection {
   heardAt: number;
   /** When the last ping was sent. It is unanswered if nothing has arrived since. */
   pingedAt = 0;
+  /** When the platform last doubted this connection; undefined once that is settled. */
+  doubtedAt: number | undefined;
+  /** When the node last refused the token on this connection. */
+  refusedAt = -NEVER;
   /** After this much silence the client sends `ping`. The node names the time in `connected`. */
   pingMs = 0;
   /** If the node dies, its clients spread their reconnects over this time. */
@@ -44,13 +48,13 @@ export class Connection {
   resumedReader: ChannelReader | undefined;
   readonly channels = new Map<string, ConnectionChannel>();
 
-  constructor(id: number, url: string, relay: boolean, redirects: number, now: number) {
+  constructor(id: number, url: string, relay: boolean, redirects: number, now: number, openMs: number) {
     this.id = id;
     this.url = url;
     this.relay = relay;
     this.redirects = redirects;
     this.heardAt = now;
-    this.deadlineAt = now + CLIENT_LIMITS.openMs;
+    this.deadlineAt = now + openMs;
   }
 
   /** Whether all subscriptions are active. Answers to `unsubscribe` do not matter. */
@@ -109,6 +113,19 @@ export function reactionToClose(code: number): CloseReaction {
   if (code >= 4300 && code < 4400) return 'elsewhere';
   if (code >= 4400 && code < 4500) return 'stop';
   return 'later';
+}
+
+/**
+ * Whether to ask for a new token after this many consecutive connections were refused with 45xx. The token may be signed with a
+ * key that was replaced, or not be valid yet, and then a new one would not be either. So each is kept for longer than the last.
+ */
+export function renewsTokenAfter(refusals: number): boolean {
+  return refusals === 1 || (refusals >= 16 && Number.isInteger(Math.log2(refusals)));
+}
+
+/** The time to open a socket after this many attempts have timed out. */
+export function openMsAfter(timeouts: number): number {
+  return Math.min(CLIENT_LIMITS.openMsMax, CLIENT_LIMITS.openMs * 1.5 ** timeouts);
 }
 
 /** The error for a close code after which the client must not reconnect. The code is 4,000 + its HTTP status. */

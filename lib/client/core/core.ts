@@ -26,14 +26,14 @@ export class ClientCore {
   #lastRef = 0;
 
   constructor(
-    options: Partial<ClientCoreOptions> & Pick<ClientCoreOptions, 'urls'>,
+    options: { [K in keyof ClientCoreOptions]?: ClientCoreOptions[K] | undefined } & Pick<ClientCoreOptions, 'urls'>,
     ports: ClientPorts,
     restored?: ExportedState,
   ) {
-    const { urls, user = '', token = 'none', relay = false, after = 'now' } = options;
+    const { urls, user = '', token = 'none', hasApiKey, relay = false, after = 'now' } = options;
     const { publishDeadlineMs = CLIENT_LIMITS.publishDeadlineMs } = options;
     const { backoffBaseMs = CLIENT_LIMITS.backoffBaseMs, backoffCapMs = CLIENT_LIMITS.backoffCapMs } = options;
-    this.#options = { urls, user, token, relay, after, publishDeadlineMs, backoffBaseMs, backoffCapMs };
+    this.#options = { urls, user, token, hasApiKey, relay, after, publishDeadlineMs, backoffBaseMs, backoffCapMs };
     this.#ports = ports;
     this.#connections = new ConnectionManager(this.#options, ports, {
       sendConnect: (c, token) => this.#sendConnect(c, token),
@@ -139,6 +139,10 @@ export class ClientCore {
     this.#queries.send({ ...request, ref: ++this.#lastRef } as Query, done, conn, now);
   }
 
+  check(hasNetworkChanged: boolean, now: number): void {
+    this.#connections.check(hasNetworkChanged, now);
+  }
+
   setToken(token: string, now: number): void {
     this.#connections.setToken(token, now);
     this.readers.onToken();
@@ -155,7 +159,8 @@ export class ClientCore {
 
   #sendConnect(c: Connection, token: string | undefined): void {
     const { user } = this.#options;
-    c.resumedReader = this.readers.own;
+    // with the API key the node has begun to read that channel already, and would answer a second time
+    c.resumedReader = this.#options.hasApiKey ? undefined : this.readers.own;
     const after = c.resumedReader?.resumeAfter;
     this.#ports.send(c.id, {
       type: 'connect',
@@ -214,7 +219,11 @@ export class ClientCore {
     if (channel !== undefined) return this.readers.onRefused(c, channel, error, now);
     if (error.code === 'unauthorized') {
       // before `connected`, the node also closes the connection, and then `onClose` asks for a new token
-      if (c.phase !== 'ready' || this.#connections.renewToken()) return;
+      if (c.phase !== 'ready') return;
+      // if the new token is refused too, asking for one after another would flood the application
+      const isRepeated = now - c.refusedAt < CLIENT_LIMITS.tokenRetryMs;
+      c.refusedAt = now;
+      if (!isRepeated && this.#connections.renewToken()) return;
     }
     this.#ports.onProblem(error);
   }

@@ -12,8 +12,12 @@ export const CLIENT_LIMITS = {
   backoffCapMs: 10_000,
   /** When a connection that lasted this long is lost, the backoff starts again from its base. */
   stableMs: 5_000,
-  /** Maximum time to open a socket. Longer than a slow handshake, but short enough for a waiting user. */
+  /** Time to open a socket at first: longer than most handshakes, but short enough for a waiting user. */
   openMs: 5_000,
+  /** After each attempt that has timed out, the next one gets half as much time again, up to this. */
+  openMsMax: 60_000,
+  /** If the platform doubts a connection, and it does not answer a ping within this time, a new one is opened beside it. */
+  doubtMs: 400,
   /** Maximum time from an open socket to `connected`. It is long, because nodes keep clients waiting if many connect at once. */
   connectMs: 30_000,
   /** A node that refused or broke a connection is skipped for this long, even if other nodes redirect to it. */
@@ -31,6 +35,8 @@ export const CLIENT_LIMITS = {
    * later in the same second, because tokens state their time in whole seconds.
    */
   tokenRetryMs: 1_000,
+  /** If `getToken` has not answered after this time, it is called again. */
+  getTokenMs: 10_000,
 
   // reading
   /** Publishers remembered for each channel, to recognise duplicates. The least recently active one is forgotten first. */

@@ -79,6 +79,12 @@ export class NodeSelector {
     this.#avoidedUntil.set(url, now + CLIENT_LIMITS.avoidNodeMs);
   }
 
+  /** Failures in the previous network say nothing about this one. */
+  onNetworkChange(): void {
+    this.#tries = 0;
+    this.#avoidedUntil.clear();
+  }
+
   allow(url: string): void {
     this.#avoidedUntil.delete(url);
   }

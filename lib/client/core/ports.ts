@@ -69,6 +69,7 @@ export interface ClientCoreOptions {
   /** '' for an anonymous client, and with a token, because the token names the user. */
   readonly user: string;
   readonly token: 'none' | 'callback' | { readonly value: string };
+  readonly hasApiKey?: boolean | undefined;
   /** Ask each node to serve this client itself instead of redirecting it. */
   readonly relay: boolean;
   /** Where to start reading the user's own channel, `@user`. */

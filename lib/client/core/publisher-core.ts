@@ -8,7 +8,7 @@ import type { MessageKind } from '../../wire/message-kind.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { slotOf } from '../../wire/slot.js';
 import { type BackoffOptions, backoffMs } from './backoff.js';
-import { errorOfClose, heartbeatAt, reactionToClose } from './connection.js';
+import { errorOfClose, heartbeatAt, openMsAfter, reactionToClose, renewsTokenAfter } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PublishSender } from './publish-sender.js';
@@ -34,7 +34,7 @@ export interface ClusterTable {
 export interface PublisherPorts extends ConnectionPorts {
   /** The driver answers with `tableFetched`. */
   fetchTable(url: string): void;
-  /** For the option `token: 'callback'`: at the start, and when a token is refused. The driver answers with `setToken`. */
+  /** For the option `token: 'callback'`: at the start, and when a token is refused. The driver answers with `setToken` or `tokenFailed`. */
   requestToken(): void;
   /** The nodes refuse this publisher permanently. All publishes have ended. */
   onRefused(error: ErrorBody): void;
@@ -55,6 +55,8 @@ interface NodeConnection {
   /** While `down`: when to open it again. */
   retryAt: number;
   tries: number;
+  /** How many attempts to open it have timed out. */
+  timeouts: number;
   /** When the last message from the node arrived. */
   heardAt: number;
   /** When the last ping was sent. It is unanswered if nothing has arrived since. */
@@ -80,6 +82,9 @@ export class PublisherCore {
   #token: string | undefined;
   #tokenRequested = false;
   #tokenTries = 0;
+  #tokenFailures = 0;
+  /** Consecutive connections that a node has refused for now. */
+  #refusals = 0;
   /** When to ask for another token. */
   #tokenAt = NEVER;
   #closed = false;
@@ -136,6 +141,7 @@ export class PublisherCore {
   onOpen(conn: ConnectionId, now: number): void {
     const connection = this.#byId.get(conn);
     if (connection === undefined) return;
+    if (now - connection.phaseSince < CLIENT_LIMITS.openMs / 2) connection.timeouts = 0;
     connection.phase = 'greeting';
     connection.phaseSince = now;
     connection.heardAt = now;
@@ -158,6 +164,7 @@ export class PublisherCore {
         connection.phase = 'ready';
         connection.tries = 0;
         this.#tokenTries = 0;
+        this.#refusals = 0;
         if (this.#table?.iteration !== m.iteration) this.#fetchTable();
         return this.#ports.flushSoon();
       case 'error':
@@ -187,6 +194,8 @@ export class PublisherCore {
   onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
     const connection = this.#byId.get(conn);
     if (connection === undefined) return;
+    const isRefused = connection.phase === 'greeting' && code >= CLOSE.internal;
+    if (isRefused && renewsTokenAfter(++this.#refusals)) this.#requestToken();
     this.#onDown(connection, now);
     const reaction = reactionToClose(code);
     // another connection was refused with this token before, so a new one has been or will be requested
@@ -226,11 +235,19 @@ export class PublisherCore {
   setToken(token: string, now: number): void {
     this.#token = token;
     this.#tokenRequested = false;
+    this.#tokenFailures = 0;
+    this.#tokenAt = NEVER;
     for (const connection of this.#connections.values()) {
       if (connection.phase === 'ready') this.#ports.send(connection.id, { type: 'refresh', token });
     }
     this.#now = now;
     this.#ports.flushSoon();
+  }
+
+  /** The application has given no token, so it is asked again later. */
+  tokenFailed(now: number): void {
+    this.#tokenRequested = false;
+    this.#tokenAt = now + backoffMs(this.#options, this.#tokenFailures++, this.#ports.random.next());
   }
 
   // time
@@ -297,7 +314,17 @@ export class PublisherCore {
   #connectTo(url: string, now: number): NodeConnection {
     let connection = this.#connections.get(url);
     if (connection === undefined) {
-      connection = { url, id: 0, phase: 'down', phaseSince: 0, retryAt: 0, tries: 0, heardAt: now, pingedAt: 0 };
+      connection = {
+        url,
+        id: 0,
+        phase: 'down',
+        phaseSince: 0,
+        retryAt: 0,
+        tries: 0,
+        timeouts: 0,
+        heardAt: now,
+        pingedAt: 0,
+      };
       this.#connections.set(url, connection);
     }
     if (connection.phase === 'down' && now >= connection.retryAt && !this.#waitsForToken) {
@@ -337,7 +364,7 @@ export class PublisherCore {
       case 'down':
         return NEVER;
       case 'opening':
-        return connection.phaseSince + CLIENT_LIMITS.openMs;
+        return connection.phaseSince + openMsAfter(connection.timeouts);
       case 'greeting':
         return connection.phaseSince + CLIENT_LIMITS.connectMs;
       case 'ready':
@@ -351,6 +378,7 @@ export class PublisherCore {
       connection.pingedAt = now;
       return this.#ports.send(connection.id, { type: 'ping' });
     }
+    if (connection.phase === 'opening') connection.timeouts++;
     this.#ports.close(connection.id, CLOSE.timeout, 'no answer in time');
     this.onClose(connection.id, CLOSE.timeout, 'no answer in time', now);
   }

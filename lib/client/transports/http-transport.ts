@@ -124,9 +124,9 @@ export abstract class HttpTransport implements TransportConnection {
   protected urlFor(path: string, query: Iterable<readonly [string, unknown]> = []): string {
     const search = new URLSearchParams({ age: String(this.context.clientAgeMs()) });
     for (const [name, value] of query) if (value !== undefined) search.append(name, String(value));
-    if (this.#token !== undefined) search.set('token', this.#token);
-    else if (this.user !== '') search.set('user', this.user);
-    if (this.relay) search.set('relay', '1');
+    if (this.#token !== undefined) search.append('token', this.#token);
+    else if (this.user !== '') search.append('user', this.user);
+    if (this.relay) search.append('relay', '1');
     return `${this.url}${path}?${search}`;
   }
 
@@ -176,11 +176,11 @@ export abstract class HttpTransport implements TransportConnection {
     return [];
   }
 
-  protected request(url: string, init: RequestInit, signal?: AbortSignal): Promise<Response> {
+  /** A subclass that passes a signal of its own aborts it in `stopReading`. */
+  protected request(url: string, init: RequestInit, signal = this.#requests.signal): Promise<Response> {
     const { apiKey } = this.context;
     const headers = { ...init.headers, ...(apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` }) };
-    const signals = signal === undefined ? this.#requests.signal : AbortSignal.any([signal, this.#requests.signal]);
-    return fetch(url, { cache: 'no-store', ...init, headers, signal: signals });
+    return fetch(url, { cache: 'no-store', ...init, headers, signal });
   }
 
   #stop(): void {
@@ -245,7 +245,9 @@ export abstract class HttpTransport implements TransportConnection {
   async #call(type: ServerMessage['type'], ref: number, url: string, init: RequestInit): Promise<void> {
     const response = await this.request(url, init);
     if (!response.ok) return this.deliver({ type: 'error', ref, error: await errorOf(response) });
-    this.deliver(decodeAllData({ ...((await response.json()) as object), type, ref } as ServerMessage));
+    this.deliver(
+      decodeAllData({ ...(this.context.parseJson(await response.text()) as object), type, ref } as ServerMessage),
+    );
   }
 }
 

@@ -23,10 +23,13 @@ function encodeItem({ data, kind, ...fields }: PublishItem): string {
 }
 
 /** A frame is one message or a list of them. @throws HalodError `bad-json` */
-export function decodeFrame(text: string): ServerMessage | ServerMessage[] {
+export function decodeFrame(
+  text: string,
+  parse: (text: string) => unknown = JSON.parse,
+): ServerMessage | ServerMessage[] {
   let frame: unknown;
   try {
-    frame = JSON.parse(text);
+    frame = parse(text);
   } catch {
     // refused below
   }

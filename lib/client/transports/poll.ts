@@ -103,7 +103,7 @@ class PollTransport extends HttpTransport {
         await this.#poll([channel], from, 0, signal);
       return;
     }
-    const answer = (await response.json()) as PollAnswer;
+    const answer = this.context.parseJson(await response.text()) as PollAnswer;
     if (signal.aborted) return;
     this.rememberNode(response);
     this.#answeredAt = performance.now();

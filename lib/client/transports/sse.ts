@@ -150,7 +150,7 @@ class SseTransport extends HttpTransport {
   #onEvent(stream: Stream, { event, data }: SseEvent): void {
     this.events.onWorking();
     if (!this.#streams.has(stream)) return;
-    const frame = decodeFrame(data) as ServerMessage & { code?: number; reason?: string };
+    const frame = decodeFrame(data, this.context.parseJson) as ServerMessage & { code?: number; reason?: string };
     if (event === 'close') return this.fail(frame.code ?? CLOSED_ABNORMALLY, frame.reason ?? '');
     this.#onMessage(stream, event === '' ? ({ ...frame, type: 'message' } as ServerMessage) : frame);
   }

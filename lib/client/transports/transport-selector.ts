@@ -2,11 +2,11 @@
  * Chooses the first transport that works: WebSocket, then SSE, then long-poll. Those that failed are then skipped for a while.
  * If one that has worked before in this client fails, the client keeps it and tries the next URL.
  */
-
 import type { ClientMessage } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
+import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
+import type { Platform } from '../platform.js';
 import type {
-  OpenTransport,
+  LoadTransport,
   TransportConnection,
   TransportContext,
   TransportEvents,
@@ -14,149 +14,150 @@ import type {
 } from './transport.js';
 import { loadWebSocket } from './websocket.js';
 
-/** Loads a transport when it is tried, because few pages need more than WebSocket. */
-const LOADERS: Readonly<Record<TransportName, () => Promise<OpenTransport>>> = {
-  websocket: loadWebSocket,
-  sse: async () => (await import('./over-http.js')).openSse,
-  poll: async () => (await import('./over-http.js')).openPoll,
-};
-
-export const TRANSPORTS: readonly TransportName[] = ['websocket', 'sse', 'poll'];
-
-/** If a transport has not opened within this time, the next one is tried. The client gives up after 5 s in all (`openMs`). */
-const OPEN_TIMEOUT_MS = 3_000;
+/** If a transport has not opened within this time, the next one is tried beside it, because it may only be slow. */
+const HEAD_START_MS = 3_000;
 /** How long a failed transport is skipped. */
 const FAILED_SKIP_MS = 300_000;
 
-export class TransportSelector {
-  readonly #names: readonly TransportName[];
-  readonly #context: TransportContext;
-  /** Transports that have received data in this client. */
-  readonly #working = new Set<TransportName>();
-  /** Until when each failed transport is skipped. */
-  readonly #failedUntil = new Map<TransportName, number>();
+/** A transport is loaded when it is tried, because few pages need more than WebSocket. */
+export function loaderOf(name: TransportName, platform: Platform, apiKey: string | undefined): LoadTransport {
+  if (name === 'websocket') return () => loadWebSocket(platform, apiKey);
+  return async () => {
+    if (typeof fetch === 'undefined' || !platform.transports.includes(name)) {
+      throw new HalodError('bad-request', `this platform has no fetch that works for ${name}`);
+    }
+    const { openSse, openPoll } = await import('./over-http.js');
+    return name === 'sse' ? openSse : openPoll;
+  };
+}
 
-  constructor(names: readonly TransportName[], context: TransportContext) {
-    this.#names = names;
+/** A transport, and what this client has learnt about it. */
+interface Candidate {
+  readonly load: LoadTransport;
+  /** It has received data in this client. */
+  hasWorked?: boolean;
+  /** It is skipped until then. */
+  failedUntil: number;
+  /** Why it can never work on this platform. */
+  obstacle?: string;
+}
+
+export class TransportSelector {
+  readonly #candidates: readonly Candidate[];
+  readonly #context: TransportContext;
+
+  constructor(loaders: readonly LoadTransport[], context: TransportContext) {
+    this.#candidates = loaders.map((load) => ({ load, failedUntil: 0 }));
     this.#context = context;
   }
 
   open(url: string, events: TransportEvents): TransportConnection {
-    const now = performance.now();
-    const usable = this.#names.filter((name) => (this.#failedUntil.get(name) ?? 0) <= now);
+    const all = this.#candidates;
+    const isUsable = ({ failedUntil, obstacle }: Candidate): boolean => !obstacle && failedUntil <= performance.now();
     // if all have failed, the network or the node was down, and no transport is to blame
-    if (usable.length === 0) this.#failedUntil.clear();
-    return new FallbackConnection(this, url, events, usable.length === 0 ? [...this.#names] : usable);
-  }
-
-  async openWith(name: TransportName, url: string, events: TransportEvents): Promise<TransportConnection> {
-    return (await LOADERS[name]())(url, events, this.#context);
-  }
-
-  hasWorked(name: TransportName): boolean {
-    return this.#working.has(name);
-  }
-
-  markWorking(name: TransportName): void {
-    this.#working.add(name);
-    this.#failedUntil.delete(name);
-  }
-
-  /** Skips the transport for a while, unless it has worked before in this client. */
-  markFailed(name: TransportName): void {
-    if (!this.#working.has(name)) this.#failedUntil.set(name, performance.now() + FAILED_SKIP_MS);
+    if (!all.some(isUsable)) for (const candidate of all) candidate.failedUntil = 0;
+    const usable = all.filter(isUsable);
+    return new FallbackConnection(url, events, this.#context, all, usable.length === 0 ? [...all] : usable);
   }
 }
 
 /** Tries the transports in turn until one opens, and passes everything on to that one. */
 class FallbackConnection implements TransportConnection {
-  readonly #selector: TransportSelector;
   readonly #url: string;
   readonly #events: TransportEvents;
-  readonly #remaining: TransportName[];
-  readonly #failed: TransportName[] = [];
-  #name: TransportName;
-  #inner: TransportConnection | undefined;
-  #hasOpened = false;
+  readonly #context: TransportContext;
+  readonly #all: readonly Candidate[];
+  readonly #untried: Candidate[];
+  /** The transports that are loading, opening or open. */
+  readonly #attempts = new Map<Candidate, TransportConnection | undefined>();
+  #opened: TransportConnection | undefined;
   #hasReceived = false;
-  #isClosed = false;
+  /** Why the last transport failed that can work on this platform. */
+  #failure: [code: number, reason: string] | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(selector: TransportSelector, url: string, events: TransportEvents, names: TransportName[]) {
-    this.#selector = selector;
+  constructor(
+    url: string,
+    events: TransportEvents,
+    context: TransportContext,
+    all: readonly Candidate[],
+    usable: Candidate[],
+  ) {
     this.#url = url;
     this.#events = events;
-    this.#remaining = names;
-    this.#name = this.#remaining.shift()!;
-    void this.#tryTransport();
+    this.#context = context;
+    this.#all = all;
+    this.#untried = usable;
+    void this.#tryNext();
   }
 
   send(message: ClientMessage): void {
-    this.#inner?.send(message);
+    this.#opened?.send(message);
   }
 
   close(code: number, reason: string): void {
-    this.#isClosed = true;
     clearTimeout(this.#timer);
-    this.#inner?.close(code, reason);
+    for (const connection of this.#attempts.values()) connection?.close(code, reason);
+    this.#attempts.clear();
   }
 
-  async #tryTransport(): Promise<void> {
-    const name = this.#name;
-    const isCurrent = (): boolean => !this.#isClosed && this.#name === name;
-    if (this.#remaining.length > 0 && !this.#selector.hasWorked(name)) {
-      this.#timer = setTimeout(() => {
-        this.#inner?.close(CLOSE.normal, 'no answer in time');
-        this.#fallBack(CLOSED_ABNORMALLY, 'no answer in time');
-      }, OPEN_TIMEOUT_MS);
-    }
-    const events: TransportEvents = {
-      onOpen: () => {
-        if (!isCurrent()) return;
-        clearTimeout(this.#timer);
-        this.#hasOpened = true;
-        this.#events.onOpen();
-      },
-      onWorking: () => {
-        if (!isCurrent() || this.#hasReceived) return;
-        this.#hasReceived = true;
-        this.#selector.markWorking(name);
-        for (const failed of this.#failed) this.#selector.markFailed(failed);
-      },
-      onMessage: (message) => {
-        if (isCurrent()) this.#events.onMessage(message);
-      },
-      onClose: (code, reason) => {
-        if (!isCurrent()) return;
-        if (!this.#hasOpened && !this.#selector.hasWorked(name)) return this.#fallBack(code, reason);
-        // it opened but received nothing, as behind a proxy that buffers streams
-        if (!this.#hasReceived && code === CLOSED_ABNORMALLY) this.#selector.markFailed(name);
-        this.#reportClose(code, reason);
-      },
-    };
+  async #tryNext(): Promise<void> {
+    clearTimeout(this.#timer);
+    const candidate = this.#untried.shift()!;
+    this.#attempts.set(candidate, undefined);
+    if (candidate.hasWorked) this.#untried.length = 0;
+    if (this.#untried.length > 0) this.#timer = setTimeout(() => void this.#tryNext(), HEAD_START_MS);
     try {
-      const connection = await this.#selector.openWith(name, this.#url, events);
-      if (isCurrent()) this.#inner = connection;
-      else connection.close(CLOSE.normal, 'no answer in time');
+      const open = await candidate.load();
+      if (!this.#attempts.has(candidate)) return;
+      const events: TransportEvents = {
+        onOpen: () => this.#onOpen(candidate),
+        onWorking: () => this.#onWorking(candidate),
+        onMessage: (message) => this.#events.onMessage(message),
+        onClose: (code, reason) => this.#onClose(candidate, code, reason),
+      };
+      this.#attempts.set(candidate, open(this.#url, events, this.#context));
     } catch (error) {
-      events.onClose(CLOSED_ABNORMALLY, (error as Error).message);
+      if (error instanceof HalodError) candidate.obstacle = error.message;
+      this.#onClose(candidate, CLOSED_ABNORMALLY, (error as Error).message);
     }
   }
 
-  #fallBack(code: number, reason: string): void {
-    clearTimeout(this.#timer);
-    const next = this.#remaining.shift();
-    // codes from 4000 come from the node itself, so another transport would not help
-    if (next === undefined || code >= 4000) return this.#reportClose(code, reason);
-    this.#failed.push(this.#name);
-    this.#name = next;
-    this.#inner = undefined;
-    void this.#tryTransport();
+  #onOpen(candidate: Candidate): void {
+    this.#opened = this.#attempts.get(candidate);
+    this.#attempts.delete(candidate);
+    this.close(CLOSE.normal, 'another transport was faster');
+    this.#attempts.set(candidate, this.#opened);
+    this.#events.onOpen();
   }
 
-  #reportClose(code: number, reason: string): void {
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
-    this.#events.onClose(code, reason);
+  #onWorking(candidate: Candidate): void {
+    if (this.#hasReceived) return;
+    this.#hasReceived = true;
+    candidate.hasWorked = true;
+    for (const earlier of this.#all.slice(0, this.#all.indexOf(candidate))) markFailed(earlier);
   }
+
+  #onClose(candidate: Candidate, code: number, reason: string): void {
+    if (!this.#attempts.delete(candidate)) return;
+    if (!candidate.obstacle) this.#failure = [code, reason];
+    // codes from 4000 come from the node itself, so another transport would not help
+    if (this.#opened === undefined && code < 4000) {
+      if (this.#untried.length > 0) return void this.#tryNext();
+      if (this.#attempts.size > 0) return;
+    }
+    // it opened but received nothing, as behind a proxy that buffers streams
+    if (this.#opened !== undefined && !this.#hasReceived && code === CLOSED_ABNORMALLY) markFailed(candidate);
+    this.close(CLOSE.normal, reason);
+    const obstacles = this.#all.map(({ obstacle }) => obstacle);
+    // with `badFrame` the client gives up
+    if (obstacles.every(Boolean)) this.#events.onClose(CLOSE.badFrame, obstacles.join('; '));
+    else this.#events.onClose(...(this.#failure ?? [code, reason]));
+  }
+}
+
+/** Skips the transport for a while, unless it has worked before in this client, or is being skipped already. */
+function markFailed(candidate: Candidate): void {
+  const now = performance.now();
+  if (!candidate.hasWorked && candidate.failedUntil <= now) candidate.failedUntil = now + FAILED_SKIP_MS;
 }

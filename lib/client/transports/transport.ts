@@ -25,6 +25,9 @@ export interface TransportConnection {
 export interface TransportContext {
   /** The API key of an app, sent as `Authorization: Bearer`. */
   readonly apiKey: string | undefined;
+  /** The user whom an app with the API key acts as. */
+  readonly user?: string;
+  parseJson(text: string): unknown;
   /** Milliseconds since this client was created. The node refuses it if the app has disconnected its user since then. */
   clientAgeMs(): number;
   /** The client's position in a channel; undefined before it is known. */
@@ -34,6 +37,9 @@ export interface TransportContext {
 }
 
 export type OpenTransport = (url: string, events: TransportEvents, context: TransportContext) => TransportConnection;
+
+/** Rejects with a HalodError if the transport can never work on this platform. */
+export type LoadTransport = () => Promise<OpenTransport>;
 
 /** The close code for an HTTP status, such as 4401 for 401. After a 5xx the client tries again, as if the node were draining. */
 export function closeCodeOf(status: number): number {

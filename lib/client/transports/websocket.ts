@@ -1,63 +1,36 @@
-/**
- * The transport over WebSocket: the browser's own, or in Node the package `ws`, which can send the API key with the upgrade
- * request. All messages of one turn of the event loop share a frame.
- */
+/** The transport over WebSocket. All messages of one turn of the event loop share a frame. */
 import type { ClientMessage } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
+import type { Platform, PlatformSocket } from '../platform.js';
 import { decodeAllData, decodeFrame, encodeMessage } from './json.js';
 import type { OpenTransport, TransportConnection, TransportEvents } from './transport.js';
-
-/** The part of both kinds of WebSocket that this file uses. Only `ws` has `terminate`. */
-interface Socket {
-  onopen: (() => void) | null;
-  onmessage: ((event: { data: unknown }) => void) | null;
-  onclose: ((event: { code: number; reason: string }) => void) | null;
-  onerror: (() => void) | null;
-  send(data: string): void;
-  close(code: number, reason: string): void;
-  terminate?(): void;
-}
 
 const SUBPROTOCOL = 'halod.v1.json';
 /** The longest frame sent, unless one message is longer. Nodes accept 1 MiB, and a character takes at most three bytes. */
 const FRAME_CHARS_MAX = 300_000;
 /** How long to wait for the node's close frame before the connection of `ws` is cut. */
 const CLOSE_TIMEOUT_MS = 1_000;
-/** The largest frame that the client accepts from a node. */
-const PAYLOAD_BYTES_MAX = 16 * 1_024 * 1_024;
-/** Not a literal in the `import`, so that bundlers leave the package out of code for browsers. */
-const NODE_PACKAGE: string = 'ws';
 
-type NodeSocket = new (url: string, protocols: string[], options: object) => Socket;
-
-/** Uses `ws` in Node, if it is installed, and otherwise the global WebSocket. */
-export async function loadWebSocket(): Promise<OpenTransport> {
-  let NodeWebSocket: NodeSocket | undefined;
-  if (typeof process !== 'undefined' && typeof process.versions?.node === 'string') {
-    try {
-      NodeWebSocket = (await import(/* @vite-ignore */ /* webpackIgnore: true */ NODE_PACKAGE)).default;
-    } catch {
-      // `ws` is not installed
-    }
-  }
-  return (url, events, { apiKey, clientAgeMs }) => {
-    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}`;
-    if (NodeWebSocket === undefined)
-      return new WebSocketTransport(new WebSocket(socketUrl, SUBPROTOCOL) as Socket, events);
-    const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
-    const options = { headers, perMessageDeflate: false, maxPayload: PAYLOAD_BYTES_MAX };
-    return new WebSocketTransport(new NodeWebSocket(socketUrl, [SUBPROTOCOL], options), events);
+export async function loadWebSocket(platform: Platform, apiKey: string | undefined): Promise<OpenTransport> {
+  const openSocket = await platform.loadSocket(apiKey);
+  return (url, events, { clientAgeMs, parseJson, user }) => {
+    // a node that gets the API key does not wait for `connect`
+    const query = apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
+    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}${query}`;
+    return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL), events, parseJson);
   };
 }
 
 class WebSocketTransport implements TransportConnection {
   readonly #events: TransportEvents;
-  readonly #socket: Socket;
+  readonly #socket: PlatformSocket;
+  readonly #parseJson: Platform['parseJson'];
   #isClosed = false;
   #outgoing: string[] = [];
   #outgoingChars = 0;
 
-  constructor(socket: Socket, events: TransportEvents) {
+  constructor(socket: PlatformSocket, events: TransportEvents, parseJson: Platform['parseJson']) {
+    this.#parseJson = parseJson;
     this.#socket = socket;
     this.#events = events;
     socket.onopen = () => {
@@ -112,7 +85,7 @@ class WebSocketTransport implements TransportConnection {
 
   #receive(data: unknown): void {
     try {
-      const frame = decodeFrame(data as string);
+      const frame = decodeFrame(data as string, this.#parseJson);
       for (const message of Array.isArray(frame) ? frame : [frame])
         if (!this.#isClosed) this.#events.onMessage(decodeAllData(message));
     } catch (error) {

@@ -1,0 +1,17 @@
+/** The platform of Node, Bun and Deno. Its WebSocket is that of the package `ws`, which can send the API key in a header. */
+import { type Platform, type PlatformSocket, WEB } from './platform.js';
+
+/** The largest frame that the client accepts from a node. */
+const PAYLOAD_BYTES_MAX = 16 * 1_024 * 1_024;
+
+export const NODE: Platform = {
+  ...WEB,
+  async loadSocket(apiKey) {
+    // in a bundled app the package may be missing, unable to load, or replaced by its stub for browsers
+    const ws = await import('ws').catch(() => undefined);
+    if (ws?.WebSocket === undefined) return WEB.loadSocket(apiKey);
+    const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
+    const options = { headers, perMessageDeflate: false, maxPayload: PAYLOAD_BYTES_MAX };
+    return (url, protocol) => new ws.WebSocket(url, [protocol], options) as PlatformSocket;
+  },
+};

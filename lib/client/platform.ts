@@ -1,0 +1,53 @@
+/** What differs between the platforms that the client runs on. The entry of the package chooses one. */
+import { HalodError } from '../wire/errors.js';
+import type { TransportName } from './transports/transport.js';
+
+/** The part of a WebSocket that the client uses. Only the package `ws` has `terminate`. */
+export interface PlatformSocket {
+  onopen: (() => void) | null;
+  onmessage: ((event: { data: unknown }) => void) | null;
+  onclose: ((event: { code: number; reason: string }) => void) | null;
+  onerror: (() => void) | null;
+  send(data: string): void;
+  close(code: number, reason: string): void;
+  terminate?(): void;
+}
+
+export interface Platform {
+  /** The transports to try, unless the application chooses others. */
+  readonly transports: readonly TransportName[];
+  /** Rejects with a HalodError if this platform has no WebSocket, or none that can send the API key. */
+  loadSocket(apiKey: string | undefined): Promise<(url: string, protocol: string) => PlatformSocket>;
+  /** Calls `check` whenever connections may have died unnoticed. Returns a function that stops that. */
+  watch(check: (hasNetworkChanged: boolean) => void): () => void;
+  parseJson(text: string): unknown;
+}
+
+export const WEB: Platform = {
+  transports: ['websocket', 'sse', 'poll'],
+  async loadSocket(apiKey) {
+    if (typeof WebSocket === 'undefined') throw new HalodError('bad-request', 'this platform has no WebSocket');
+    if (apiKey !== undefined)
+      throw new HalodError('bad-request', 'only the package ws can send an API key over WebSocket');
+    return (url, protocol) => new WebSocket(url, protocol) as PlatformSocket;
+  },
+  watch(check) {
+    // workers and servers lack some or all of these
+    const { document, navigator } = globalThis as { document?: Document; navigator?: { connection?: EventTarget } };
+    const events = [
+      [globalThis, 'online'],
+      [globalThis, 'offline'],
+      [globalThis, 'pageshow'],
+      [document, 'visibilitychange'],
+      [navigator?.connection, 'change'],
+    ] as [Partial<EventTarget> | undefined, string][];
+    const listener = ({ type }: Event): void => {
+      if (type !== 'visibilitychange' || !document?.hidden) check(type === 'online');
+    };
+    for (const [target, type] of events) target?.addEventListener?.(type, listener);
+    return () => {
+      for (const [target, type] of events) target?.removeEventListener?.(type, listener);
+    };
+  },
+  parseJson: JSON.parse,
+};
