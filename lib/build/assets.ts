@@ -1,9 +1,10 @@
 /**
- * The last step of `npm run build`: copies pages, styles and pictures next to the compiled modules, and makes the command
- * executable. Run it from the root of the repository.
+ * The last step of `npm run build`: copies pages, styles and pictures next to the compiled modules, writes the bundles, and
+ * makes the command executable. Run it from the root of the repository.
  */
 import { chmod, cp, mkdir } from 'node:fs/promises';
 import { extname, join } from 'node:path';
+import { writeBundles, writeCommonJsTypes } from './bundles.js';
 
 const PAGES = ['lib/console/assets', 'examples/demo/page'];
 /** Extensions of the files to copy. Directories have none, so '' includes them. */
@@ -15,4 +16,5 @@ for (const page of PAGES) {
   await mkdir(target, { recursive: true });
   await cp(page, target, { recursive: true, filter: (source) => COPIED_EXTENSIONS.has(extname(source)) });
 }
+await Promise.all([writeBundles(out), writeCommonJsTypes(out)]);
 await chmod(join(out, 'lib/cli/main.js'), 0o755);

@@ -2,6 +2,15 @@
 'use client';
 
 import {
+  type Client,
+  type ClientOptions,
+  connect,
+  type Message,
+  type Presence,
+  type PresenceState,
+  type Subscription,
+} from 'halod/client';
+import {
   createContext,
   createElement,
   type ReactNode,
@@ -12,15 +21,6 @@ import {
   useState,
   useSyncExternalStore,
 } from 'react';
-import {
-  type Client,
-  type ClientOptions,
-  connect,
-  type Message,
-  type Presence,
-  type PresenceState,
-  type Subscription,
-} from '../client/index.js';
 import type { ChannelView, ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
 
@@ -30,12 +30,12 @@ const Context = createContext<ViewedChannels | undefined>(undefined);
 
 export interface HalodProviderProps extends ClientOptions {
   /** The client that components use. The provider never closes it. */
-  readonly client?: Client;
+  readonly client?: Client | undefined;
   /**
    * Instead of `client`: URLs of nodes. The default is `/halod` on the page's own site. The provider calls `connect` when a
    * component first needs the client, with the provider's other props as options.
    */
-  readonly url?: string | readonly string[];
+  readonly url?: string | readonly string[] | undefined;
   readonly children?: ReactNode;
 }
 
@@ -75,7 +75,7 @@ export interface SharedPresence<S> extends Omit<Presence, 'members'> {
  * Returns who reads the channel. `state` is what others see of this user, such as `{ typing: true }`. The hook sends it after
  * each render that changes it.
  */
-export function usePresence<S extends PresenceState>(channel: string, state?: S): SharedPresence<S> {
+export function usePresence<S extends object = PresenceState>(channel: string, state?: S): SharedPresence<S> {
   const channels = useChannels();
   const [present, setPresent] = useState(NO_READERS);
   const subscriptionRef = useRef<Subscription>(undefined);

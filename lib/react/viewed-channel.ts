@@ -6,9 +6,9 @@ const MESSAGES_MAX = 10_000;
 
 export interface ViewOptions {
   /** The number of newest messages to begin with. Without `last` and `after`, the list begins with the next message. */
-  readonly last?: number;
+  readonly last?: number | undefined;
   /** `start`, or a position after which to begin. */
-  readonly after?: string;
+  readonly after?: string | undefined;
 }
 
 export interface ChannelView<T = unknown> {

@@ -30,6 +30,9 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   commander: ['cli'],
   debug: ['node'],
   react: ['react'],
+  // by its own name, so that the bundler chooses the client's entry for the platform
+  halod: ['react'],
+  esbuild: ['build'],
   '@hocuspocus/server': ['adapters'],
   '@opentelemetry/api': ['adapters'],
   crossws: ['adapters'],

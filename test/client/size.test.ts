@@ -22,7 +22,7 @@ async function sizesOf(code: string, splitting = true): Promise<Sizes> {
     format: 'esm',
     target: 'es2022',
     platform: 'browser',
-    external: ['react', 'ws'],
+    external: ['react'],
     outdir: 'out',
     metafile: true,
     write: false,
@@ -43,7 +43,7 @@ async function sizesOf(code: string, splitting = true): Promise<Sizes> {
   return sizes;
 }
 
-const CLIENT = "export { connect } from './client/index.js';";
+const CLIENT = "export { connect } from 'halod/client';";
 
 test('a page loads less than 20 kB for the client, and less than 6 kB more if WebSockets do not work', async (t) => {
   const { first, later } = await sizesOf(CLIENT);
@@ -60,7 +60,7 @@ test('the client with all its transports, bundled into one file, is smaller than
 
 test('the React hooks add less than 2 kB', async (t) => {
   const client = await sizesOf(CLIENT);
-  const withHooks = await sizesOf(`${CLIENT} export * from './react/index.js';`);
+  const withHooks = await sizesOf(`${CLIENT} export * from 'halod/react';`);
   t.log(`${withHooks.first - client.first} bytes`);
   t.true(withHooks.first - client.first < 2_000);
 });

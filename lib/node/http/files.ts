@@ -1,11 +1,13 @@
 /**
- * Files for browsers: the console with the same client module that apps import, and the files of `--assets`. They are read
- * once into a map, so the path of a request never reaches the file system.
+ * Files for browsers: the client as one script, the console with the client's modules, and the files of `--assets`. They are
+ * read once into a map, so the path of a request never reaches the file system.
  */
+import { createHash } from 'node:crypto';
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { gzipSync } from 'node:zlib';
 import { OptionError } from '../../config/options.js';
 import { HalodError } from '../../wire/errors.js';
 
@@ -13,6 +15,8 @@ interface StaticFile {
   readonly type: string;
   readonly bytes: Buffer;
   readonly etag: string;
+  /** Set for the client's script, which pages of any origin load. */
+  readonly gzipped?: Buffer;
 }
 
 const TYPES: Readonly<Record<string, string>> = {
@@ -82,19 +86,27 @@ export class StaticFiles {
     response.setHeader('content-security-policy', POLICY);
     response.setHeader('x-content-type-options', 'nosniff');
     response.setHeader('referrer-policy', 'no-referrer');
+    if (file.gzipped) {
+      response.setHeader('access-control-allow-origin', '*').setHeader('vary', 'accept-encoding');
+    }
     if (ifNoneMatch === file.etag) {
       response.writeHead(304);
       response.end();
       return true;
     }
-    response.writeHead(200, { 'content-type': file.type, 'content-length': file.bytes.length });
-    response.end(file.bytes);
+    const gzipped =
+      /\bgzip\b(?!;\s*q=0(?![.\d]*[1-9]))/.test(response.req.headers['accept-encoding'] ?? '') && file.gzipped;
+    if (gzipped) response.setHeader('content-encoding', 'gzip');
+    const bytes = gzipped || file.bytes;
+    response.writeHead(200, { 'content-type': file.type, 'content-length': bytes.length });
+    response.end(bytes);
     return true;
   }
 
   async #load(): Promise<ReadonlyMap<string, StaticFile>> {
     const files = new Map<string, StaticFile>();
     if (this.#assets !== '') await addDirectory(files, this.#assets, '');
+    await addClientScripts(files);
     if (this.#hasConsole) {
       await addDirectory(files, compiledPath('client'), '/console/client');
       await addDirectory(files, compiledPath('wire'), '/console/wire');
@@ -108,7 +120,19 @@ export class StaticFiles {
   }
 }
 
-/** The directory of a part of halod in `dist/lib`. */
+/** The script defines the variable `halod`, which is global only if it is not loaded as a module. */
+async function addClientScripts(files: Map<string, StaticFile>): Promise<void> {
+  // the file is missing if the node itself is part of a bundle
+  const script = await readFile(compiledPath('client/browser.cjs'), 'utf8').catch(() => undefined);
+  if (script === undefined) return;
+  const exports = 'export const { connect, publisher, slotOf, ERRORS, HalodError } = halod;\n';
+  for (const [path, text] of Object.entries({ '/v1/client.js': script, '/v1/client.mjs': script + exports })) {
+    const etag = `W/"${createHash('sha256').update(text).digest('base64url')}"`;
+    files.set(path, { type: TYPES['.js']!, bytes: Buffer.from(text), etag, gzipped: gzipSync(text) });
+  }
+}
+
+/** The path of a part of halod in `dist/lib`. */
 function compiledPath(part: string): string {
   return fileURLToPath(new URL(`../../${part}`, import.meta.url));
 }
