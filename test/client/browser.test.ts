@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import test from 'ava';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { connect } from '../../lib/client/index.js';
+import { APP, APP_RESULT } from '../surroundings/app.js';
 import { ClientTestCluster, until } from './cluster.js';
 
 const CHROMIUM = process.env['CHROMIUM'] ?? '/usr/bin/chromium';
@@ -98,6 +99,26 @@ for (const transport of ['websocket', 'sse', 'poll']) {
     },
   );
 }
+
+browserTest('a page loads the client with one script tag, and notices by itself that it is online again', async (t) => {
+  const cluster = await ClientTestCluster.start(1);
+  t.teardown(() => cluster.close());
+  const url = cluster.urls[0]!;
+  const page = await browser.newPage();
+  t.teardown(() => page.close());
+  await page.goto(`${url}/livez`);
+  await page.addScriptTag({ url: `${url}/v1/client.js` });
+  t.is(await page.evaluate(`{ ${APP} app(halod, '/') }`), APP_RESULT);
+  // browsers before 2024 lack this function
+  t.is(await page.evaluate(`delete AbortSignal.any; ${APP} app(halod, '/', { transports: ['sse'] })`), APP_RESULT);
+
+  await page.context().setOffline(true);
+  // with this backoff, only the browser's event can make it try again
+  await page.evaluate(`client = halod.connect('/', { backoffBaseMs: 1e9, backoffCapMs: 1e9, transports: ['poll'] });
+    new Promise((resolve) => client.on('state', ({ reason }) => reason.startsWith('no connection') && resolve()))`);
+  await page.context().setOffline(false);
+  await t.notThrowsAsync(page.evaluate('client.ready({ timeoutMs: 15000 })'));
+});
 
 browserTest('the client in a page consists of modules from client/ and wire/ only', async (t) => {
   const cluster = await ClientTestCluster.start(1);
