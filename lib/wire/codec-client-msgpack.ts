@@ -40,9 +40,8 @@ export function entryMsgpack(entry: Entry): Uint8Array {
 
 export function serverMsgpack(message: ServerMessage): Uint8Array {
   if (message.type !== 'history') return packr.pack(toMsgpack(message));
-  const { ref, position, gap } = message;
   const messages = message.messages.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry) : toMsgpack(m)));
-  return packr.pack({ type: 'history', ref: toMsgpack(ref), messages, position, gap });
+  return packr.pack((toMsgpack({ ...message, messages: null }) as Map<string, unknown>).set('messages', messages));
 }
 
 /** If MessagePack cannot hold the data exactly, the message also has its JSON text, as `json`. */

@@ -1,5 +1,5 @@
 /**
- * Converts values between MessagePack and JSON, in which nodes keep data. Integers stay integers with all their digits, up to
+ * Converts values between MessagePack and JSON, in which nodes keep data. Integers keep all their digits, up to
  * the 64 bits of MessagePack, and strings are valid UTF-8, without which strict decoders refuse the whole frame.
  */
 
@@ -54,12 +54,12 @@ function jsonOf(value: unknown): string {
   return `{${fields.join()}}`;
 }
 
-/** Prepares a value for msgpackr, which writes numbers above 32 bits as floats, and is misled by a field named `constructor`. */
+/**
+ * Prepares a value for msgpackr, which is misled by a field named `constructor`. It writes integers above 32 bits as floats,
+ * which hold them exactly up to 2⁵³. As 64-bit integers they would become BigInts in the JavaScript programs that read them.
+ */
 export function toMsgpack(value: unknown): unknown {
   if (typeof value === 'string') return wellFormed(value);
-  if (typeof value === 'number') {
-    return (value >= 2 ** 32 || value < -(2 ** 31)) && Number.isSafeInteger(value) ? BigInt(value) : value;
-  }
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
   if (Array.isArray(value)) return value.map(toMsgpack);
   const map = new Map<string, unknown>();
@@ -82,7 +82,7 @@ export function msgpackOfJson(json: string): { readonly value: unknown; readonly
       isExact &&= wellFormed(text) === text;
       return JSON.stringify(wellFormed(text));
     }
-    if (!LONG_INTEGER.test(token)) return token;
+    if (!LONG_INTEGER.test(token) || Number.isSafeInteger(Number(token))) return token;
     if (fitsIn64Bits(token)) return `"\\ud800${token}"`;
     isExact = false;
     return token;

@@ -1,5 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
+import { unpack } from 'msgpackr';
 import { decodeBase64, encodeBase64 } from '../../lib/wire/base64.js';
 import type { ClientMessage } from '../../lib/wire/client.js';
 import {
@@ -308,4 +309,11 @@ test('data with field names that every JavaScript object has can be written as M
   });
   const [message] = readServerMsgpack(frame);
   t.deepEqual(message?.type === 'members' ? message.members?.[0]?.state : undefined, data);
+});
+
+test('a MessagePack reader in JavaScript gets numbers up to 2⁵³ as numbers, and every field of a page of history', (t) => {
+  const deleted = [{ id: 'a', position: '1~' }];
+  const messages = [{ id: 'b', channel: 'c', position: '1~', time: 1_797_510_000_000, data: Number.MAX_SAFE_INTEGER }];
+  const page = { type: 'history', ref: 1, messages, position: '1~', gap: false, deleted } as const;
+  t.deepEqual(unpack(serverMsgpack(page)), page);
 });
