@@ -1,15 +1,13 @@
 /** During an upgrade, a Socket.IO server with the adapter of the last release works with one that has today's. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { buildRelease, isInCheckout, LAST_RELEASE } from '../compat/releases.js';
-import { testsThatNeed } from '../needs.js';
+import { testWithLastRelease } from '../compat/last-release.js';
+import { buildRelease, LAST_RELEASE } from '../compat/releases.js';
 import { startNode, until } from '../node/running.js';
 import { client, MODES, resume, serve, untilCounts } from './socket-io-servers.js';
 
-const testWithRelease = testsThatNeed(isInCheckout(LAST_RELEASE), 'git fetch --unshallow');
-
 for (const [mode, options] of MODES) {
-  testWithRelease(`an old and a new server exchange events, requests and clients, ${mode}`, async (t) => {
+  testWithLastRelease(`an old and a new server exchange events, requests and clients, ${mode}`, async (t) => {
     const folder = await buildRelease(LAST_RELEASE);
     const load = (path: string) => import(pathToFileURL(join(folder, 'dist/lib', path)).href);
     const [{ createNode }, { createAdapter }] = await Promise.all(
