@@ -51,6 +51,7 @@ export class ScriptedCluster {
   readonly #nodes = new Map<string, ScriptedNode>();
   readonly #cutLinks = new Set<string>();
   readonly #uninformed = new Set<string>();
+  readonly #slow = new Set<string>();
   readonly #stopped = new Set<string>();
   readonly #logNames = new Map<string, string>();
   readonly #random = new SeededRandom(1);
@@ -108,7 +109,12 @@ export class ScriptedCluster {
       this.#uninformed.add(node!);
       this.#updateTables();
     },
-    wake: (node) => void this.#stopped.delete(node!),
+    /** slow NODE: what it sends arrives only after `wake NODE`, but the others consider it alive. */
+    slow: (node) => void this.#slow.add(node!),
+    wake: (node) => {
+      this.#stopped.delete(node!);
+      this.#slow.delete(node!);
+    },
     /** delay NODE: the node does not learn of changes in membership until `inform NODE`. */
     delay: (node) => void this.#uninformed.add(node!),
     inform: (node) => {
@@ -266,7 +272,7 @@ export class ScriptedCluster {
   #settle(): void {
     for (let turn = 0; turn < TURNS_MAX; turn++) {
       for (const name of this.#running()) this.#flush(this.#nodes.get(name)!.channels);
-      const i = this.#messages.findIndex(({ to }) => !this.#stopped.has(to));
+      const i = this.#messages.findIndex(({ from, to }) => !this.#stopped.has(to) && !this.#slow.has(from));
       const next = this.#messages[i];
       if (next === undefined) return;
       this.#messages.splice(i, 1);

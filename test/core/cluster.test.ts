@@ -278,7 +278,7 @@ test('history from any node has the requested number of messages, or as many as 
   const rest = read(formatPosition(first.position), 1_000);
   t.deepEqual([rest.entries.length, rest.gap], [200, false]);
   t.is(new Set([...first.entries, ...rest.entries].map((e) => e.data)).size, 1_200);
-  t.deepEqual(read('now', 10), { entries: [], position: rest.position, gap: false });
+  t.deepEqual(read('now', 10), { entries: [], position: rest.position, gap: false, gapReason: undefined });
   const large = 'x'.repeat(60_000);
   for (let i = 0; i < 400; i++) cluster.publish(cluster.nodes[i % 3]!, 'room', large);
   cluster.run(500);

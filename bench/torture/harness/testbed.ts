@@ -48,7 +48,7 @@ export class TortureTestbed {
   readonly directory = mkdtempSync(join(tmpdir(), 'halod-history-'));
   /** Whether `close` keeps the history files, so that a violation can be investigated. */
   keep = false;
-  onFault: ((fault: string) => void) | undefined;
+  onFault: ((fault: string, nodes: readonly string[]) => void) | undefined;
   readonly #processes: RemoteProcess<ClientProcess>[] = [];
   /** Records the faults that this process causes. */
   readonly #history: HistoryFile;
@@ -98,7 +98,7 @@ export class TortureTestbed {
   /** `nodes`: the names of those that have the fault. */
   recordFault(fault: string, ...nodes: readonly string[]): void {
     this.#history.record({ kind: 'fault', fault, nodes });
-    this.onFault?.(fault);
+    this.onFault?.(fault, nodes);
   }
 
   /** Records that all faults have ended. */

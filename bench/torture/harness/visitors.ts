@@ -57,9 +57,13 @@ export class TortureVisitors {
     ];
   }
 
-  onFault(fault: string): void {
-    if (fault === 'partition' || fault.startsWith('isolate')) this.#splitUntil = Number.POSITIVE_INFINITY;
+  onFault(fault: string, nodes: readonly string[]): void {
+    // of more than five nodes with three copies, the majority that starts first may lack all holders of a channel
+    const mayLackHolders = nodes.length > 5;
+    if (fault === 'partition' || fault.startsWith('isolate') || (fault === 'kill' && mayLackHolders))
+      this.#splitUntil = Number.POSITIVE_INFINITY;
     if (fault === 'heal') this.#splitUntil = performance.now() + HEALING_MS;
+    if (fault === 'restarted' && mayLackHolders) this.#splitUntil = performance.now();
   }
 
   /** Waits for the visitors that are still there. */
@@ -71,7 +75,7 @@ export class TortureVisitors {
       { name: 'channels written, deleted from, cleared or ended', value: this.#finished.length },
       { name: 'readers that stayed through that', value: watched },
       { name: 'readers that arrived afterwards', value: arrivals },
-      { name: 'not judged, because the network was split', value: notJudged },
+      { name: 'not judged, because a part of the cluster was on its own', value: notJudged },
       { name: 'wrongly begun, deleted or ended', value: this.#failures.length, goalMax: 0 },
     ];
     return { figures, failures: this.#failures };

@@ -36,7 +36,7 @@ export const faults: TortureScenario = {
     await (await testbed.addClients({ name: 'publishers', publishers })).startPublishing();
     if (!testbed.network.canCut) say('without partitions, which need root');
     const visitors = new TortureVisitors(testbed.cluster, new SeededRandom(seed, 1));
-    testbed.onFault = (fault) => visitors.onFault(fault);
+    testbed.onFault = (fault, nodes) => visitors.onFault(fault, nodes);
     testbed.app.start(testbed.cluster.urls, seed);
     const nemesis = new Nemesis(testbed, random);
     await nemesis.run(performance.now() + minutes * 60_000, say);

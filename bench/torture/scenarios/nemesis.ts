@@ -63,6 +63,7 @@ export class Nemesis {
       await cluster.start(name, ['--port', `${process.port}`]);
     });
     await Promise.all(restarts);
+    this.#record('restarted', ...nodes);
     return `kill -9 ${nodes.map(({ name }) => name).join(' ')}`;
   }
 

@@ -168,10 +168,13 @@ export class Copies {
   /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[]): boolean {
     const { copies } = this.#options;
-    const failed = new Set(this.#table?.members.filter(({ live }) => !live).map(({ id }) => id));
-    if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
-    const holders = this.#table!.orderOf(slot).slice(0, copies);
-    return holders.every((id) => failed.has(id));
+    // while a whole cluster starts again, only the next table has all its members, and so names the former holders
+    return [this.#table, this.#nextTable].some((table) => {
+      const failed = new Set(table?.members.filter(({ live }) => !live).map(({ id }) => id));
+      if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
+      const holders = table!.orderOf(slot).slice(0, copies);
+      return holders.every((id) => failed.has(id));
+    });
   }
 
   /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */

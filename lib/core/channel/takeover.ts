@@ -37,6 +37,11 @@ export class Takeover {
   #gained: Slot[] = [];
   #askAt = Number.POSITIVE_INFINITY;
   readonly #awaited = new Map<Slot, Awaited[]>();
+  /** Rounds that ended without all answers, each with the slots of which this node held nothing, and so still knows nothing. */
+  readonly #unanswered = new Map<
+    number,
+    { readonly slots: Set<Slot>; readonly waitingFor: Set<Peer>; readonly until: number }
+  >();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: ChannelsPorts) {
     this.#store = store;
@@ -112,17 +117,22 @@ export class Takeover {
       if (this.#copies.role(log.slot) === ROLE.none || !this.#lacks(log)) continue;
       this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
     }
+    this.#unanswered.get(request)?.waitingFor.delete(peer);
     const round = this.#rounds.get(request);
     if (round?.waitingFor.delete(peer) && round.waitingFor.size === 0) this.#endRound(round, now);
   }
 
-  /** Whether entries of the slot that a peer has listed are still on their way. */
+  /** Whether entries of the slot that a peer has listed are still on their way, or a slow peer may have all of them. */
   awaitsEntries(slot: Slot): boolean {
+    for (const { slots, waitingFor } of this.#unanswered.values()) {
+      if (slots.has(slot) && [...waitingFor].some((peer) => peer.isLive && peer.isUp)) return true;
+    }
     return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#lacks(log)) ?? false;
   }
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
   forgetAwaited(now: number): void {
+    for (const [request, { until }] of this.#unanswered) if (now >= until) this.#unanswered.delete(request);
     for (const [slot, logs] of this.#awaited) {
       if (now >= logs.at(-1)!.until || !this.awaitsEntries(slot)) this.#awaited.delete(slot);
     }
@@ -150,6 +160,11 @@ export class Takeover {
     if (this.#rounds.size === 0) this.#owner.resume(now);
     // usually empty after `askAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
+    if (round.waitingFor.size > 0) {
+      const empty = new Set(slots.filter((slot) => (this.#store.findSlot(slot)?.logs.length ?? 0) === 0));
+      const until = now + this.#store.options.extraCopyMs;
+      this.#unanswered.set(round.request, { slots: empty, waitingFor: round.waitingFor, until });
+    }
     for (const number of slots) {
       this.#copies.serve(number);
       const slot = this.#store.findSlot(number);
