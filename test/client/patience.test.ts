@@ -79,6 +79,14 @@ test('a node that refuses each new token does not make the client ask for one af
   t.is(s.problems.length, 1);
 });
 
+test('an address that has no node closes a new client, but not one that has been connected', (t) => {
+  const [fresh, old] = [new ScriptedClient().start(), new ScriptedClient().start()];
+  old.lose(old.accept());
+  advanceToAttempt(old);
+  for (const s of [fresh, old]) s.lose(s.newestConnection, 4404);
+  t.deepEqual([fresh.core.state.state, old.core.state.state], ['closed', 'connecting']);
+});
+
 /** A connected client that has read message `a` of `room`, a moment later. */
 function reading(): ScriptedClient {
   const s = new ScriptedClient().start();
