@@ -1,15 +1,8 @@
 /** `halod/react`: hooks for channels. Components that show the same channel share its subscription and its messages. */
 'use client';
 
-import {
-  type Client,
-  type ClientOptions,
-  connect,
-  type Message,
-  type Presence,
-  type PresenceState,
-  type Subscription,
-} from 'halod/client';
+// by the package's name, so that the bundler chooses the entry for the platform
+import { connect } from 'halod/client';
 import {
   createContext,
   createElement,
@@ -21,6 +14,7 @@ import {
   useState,
   useSyncExternalStore,
 } from 'react';
+import type { Client, ClientOptions, Message, Presence, PresenceState, Subscription } from '../client/index.js';
 import type { ChannelView, ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
 
@@ -75,7 +69,10 @@ export interface SharedPresence<S> extends Omit<Presence, 'members'> {
  * Returns who reads the channel. `state` is what others see of this user, such as `{ typing: true }`. The hook sends it after
  * each render that changes it.
  */
-export function usePresence<S extends object = PresenceState>(channel: string, state?: S): SharedPresence<S> {
+export function usePresence<S extends PresenceState | object = PresenceState>(
+  channel: string,
+  state?: S,
+): SharedPresence<S> {
   const channels = useChannels();
   const [present, setPresent] = useState(NO_READERS);
   const subscriptionRef = useRef<Subscription>(undefined);
