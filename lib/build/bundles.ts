@@ -43,10 +43,10 @@ export async function writeBundles(out: string): Promise<void> {
 /** Writes an `index.d.cts` for each entry. It only refers to the declarations of the module, so both have the same types. */
 export async function writeCommonJsTypes(out: string): Promise<void> {
   const { exports } = JSON.parse(await readFile('package.json', 'utf8')) as {
-    exports: Record<string, { types?: { default: string } }>;
+    exports: Record<string, { types?: string }>;
   };
   for (const { types } of Object.values(exports)) {
-    const file = types?.default.replace('./dist', out).replace(/\.d\.ts$/, '.js');
+    const file = types?.replace('./dist', out).replace(/\.d\.ts$/, '.js');
     if (file === undefined || !existsSync(file)) continue;
     const { metafile, outputFiles } = await build({
       entryPoints: [file],

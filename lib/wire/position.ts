@@ -60,7 +60,7 @@ function isImplied(position: Position, log: LogId): boolean {
   const newer = Array.from(position.keys(), (id) => daysNewer(id, log)).filter((days) => days > 0);
   if (newer.length < NEWEST_LOGS) return false;
   newer.sort((a, b) => a - b);
-  if (newer.at(-1)! - newer[0]! <= HISTORY_DAYS_MAX) return true;
+  if (newer[newer.length - 1]! - newer[0]! <= HISTORY_DAYS_MAX) return true;
   return newer.slice(NEWEST_LOGS - 1).some((days, i) => days - newer[i]! <= SEASON_DAYS);
 }
 

@@ -21,8 +21,8 @@ export function declaredLines(): string[] {
 function typeLines(): Iterable<string> {
   const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   const entries: Record<string, string> = {};
-  for (const [path, { types }] of Object.entries<{ types?: { default: string } }>(exports))
-    if (types !== undefined) entries[join('halod', path)] = join(ROOT, types.default.replace(/^\.\/dist|\.d(?=\.ts$)/g, ''));
+  for (const [path, { types }] of Object.entries<{ types?: string }>(exports))
+    if (types !== undefined) entries[join('halod', path)] = join(ROOT, types.replace(/^\.\/dist|\.d(?=\.ts$)/g, ''));
   const [frames, cli] = [join(ROOT, 'lib/wire/client.ts'), join(ROOT, 'lib/cli')];
   const program = programOf([...Object.values(entries), frames, join(cli, 'main.ts')]);
   const types = new TypeLines(program);
