@@ -1,5 +1,5 @@
 /**
- * Keeps all digits of the numbers in messages that a command prints. The client reads frames with JSON.parse, which rounds long
+ * Keeps all digits of the numbers in messages that a command prints. JSON.parse rounds long
  * numbers, so these pass through it as marked strings.
  */
 import { randomUUID } from 'node:crypto';
@@ -10,14 +10,12 @@ const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
 /** Matches every number that a double may not hold. No field of the protocol itself has such a value. */
 const LONG = /[\d.]{16}|[eE][+-]?\d{3}/;
 
-/** Changes JSON.parse for the whole process, because an option for it would add to the size of the client in every page. */
-export function keepLongNumbers(): void {
-  const { parse } = JSON;
-  const mark = (token: string): string => (token[0] !== '"' && LONG.test(token) ? `"${MARK}${token}"` : token);
-  JSON.parse = (text, reviver) => {
-    const value: unknown = parse(text, reviver);
-    return LONG.test(text) ? parse(replaceTokens(String(text), mark), reviver) : value;
-  };
+export function parseWithLongNumbers(text: string): unknown {
+  const value: unknown = JSON.parse(text);
+  if (!LONG.test(text)) return value;
+  return JSON.parse(
+    replaceTokens(text, (token) => (token[0] !== '"' && LONG.test(token) ? `"${MARK}${token}"` : token)),
+  );
 }
 
 /** Like JSON.stringify, with the long numbers as they were written. */

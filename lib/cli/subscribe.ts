@@ -1,13 +1,14 @@
 /** `halod subscribe`: prints messages as they arrive, across reconnects to any node, until Ctrl-C or --count. */
 
-import { connect } from '../client/index.js';
+import { Client } from '../client/client.js';
+import { NODE } from '../client/node-platform.js';
 import { isStartWord } from '../wire/after.js';
 import { encodeBase64 } from '../wire/base64.js';
 import { HalodError } from '../wire/errors.js';
 import { parsePosition } from '../wire/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
-import { exactJson, exactText, keepLongNumbers } from './long-numbers.js';
+import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';
 import type { CommonOptions } from './main.js';
 import { colour, escaped, note, printJson, printLine } from './output.js';
 import { nodeUrl } from './request.js';
@@ -35,8 +36,11 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
   for (const channel of channels) checkArgument('channel', channel);
   checkArgument('user', options.user ?? '', '--user');
   checkAfter(options.after);
-  keepLongNumbers();
-  const client = connect([nodeUrl(options.node)], credentials(options));
+  const client = new Client(
+    { ...NODE, parseJson: parseWithLongNumbers },
+    [nodeUrl(options.node)],
+    credentials(options),
+  );
   let messagesLeft = options.count ?? Number.POSITIVE_INFINITY;
   const ended = new Promise<number>((resolve, reject) => {
     const show = (message: PrintedMessage): void => {
