@@ -162,8 +162,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'a reader of the newest messages begins one message too late',
     edit: {
       file: 'core/history/local-reads',
-      find: 'this.#startOfLast(channel, end, left, Number.POSITIVE_INFINITY)',
-      replace: '1 + this.#startOfLast(channel, end, left, Number.POSITIVE_INFINITY)',
+      find: 'this.#indexOfLast(channel, countOfLast(after))',
+      replace: '1 + this.#indexOfLast(channel, countOfLast(after))',
     },
     scenarios: ['newest-first'],
     profiles: [],
@@ -264,7 +264,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: "an owner stores a publisher's message although the previous one is missing",
     edit: {
       file: 'core/channel/owner',
-      find: 'if (seq > producer.seq + 1)',
+      find: 'if (producer !== undefined && seq > producer.seq + 1)',
       replace: 'if (false)',
     },
     profiles: ['short-history', 'split'],

@@ -42,15 +42,15 @@ export class Visitors {
   readonly #random: SeededRandom;
   readonly #finished: FinishedChannel[] = [];
   readonly #visits: Visit[] = [];
+  #begun = 0;
 
   constructor(world: World, { seed, nodes, faultsEndAt }: DeliveryScenario, writesUntil: number) {
     this.#world = world;
     this.#nodes = nodes;
     this.#random = new SeededRandom(seed, 7);
-    let channels = 0;
     const begin = (): void => {
-      const script = CHANNEL_SCRIPTS[channels % CHANNEL_SCRIPTS.length]!;
-      this.#write(VISITED_PREFIX + channels++, script, 0);
+      const script = CHANNEL_SCRIPTS[this.#begun % CHANNEL_SCRIPTS.length]!;
+      this.#write(VISITED_PREFIX + this.#begun++, script, 0);
     };
     for (let i = 0; i < 4 * CHANNEL_SCRIPTS.length; i++) world.at(CLIENTS_START_MS, begin);
     for (let at = CLIENTS_START_MS; at < writesUntil; at += NEW_CHANNEL_INTERVAL_MS) world.at(at, begin);
@@ -60,6 +60,9 @@ export class Visitors {
 
   /** Call it at the end of the run. Returns how many readers got an answer. */
   judge(violations: DeliveryViolation[]): number {
+    const unfinished = this.#begun - this.#finished.length;
+    if (unfinished > 0)
+      violations.push({ rule: 'unanswered', what: `the app could not finish ${unfinished} channels` });
     for (const { arrival, where, process, isCutShort } of this.#visits) {
       const wrong = arrival.judge(isCutShort || !process.alive);
       if (wrong !== null)
