@@ -226,6 +226,7 @@ export class Parts {
     return new PublishRouter({
       ...feedPorts,
       owns: (slot) => this.channels.owns(slot),
+      hasJustWoken: (now) => this.channels.hasJustWoken(now),
       append: (request, now) => this.channels.append(request, now),
       nextHopTo: (owner) => this.network.nextHopTo(owner),
       forward: (...args) => this.network.forward(...args),

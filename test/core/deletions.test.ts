@@ -229,3 +229,22 @@ test('a late retry neither brings a deleted message back nor deletes again', (t)
   for (const retry of [message, clearing]) t.is(outcomeOf(cluster, node, retry), 'stored');
   t.deepEqual(historyIds(cluster, node), ['b']);
 });
+
+test('a node that was away while a channel was cleared and filled again hides no new message and brings back no old one', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, withHistory(3));
+  const away = ownerOf(cluster);
+  const other = cluster.nodes.find((node) => node !== away)!;
+  publish(t, cluster, other, 'a', 'b');
+  cutOff(cluster, away);
+  cluster.run(10_000);
+  remove(t, cluster, other, null);
+  cluster.run(5);
+  publish(t, cluster, other, 'w', 'x', 'y', 'z', 'a');
+  cluster.heal();
+  cluster.runUntil(() => cluster.agreed(3), 60_000);
+  cluster.run(2_000);
+  t.deepEqual(historyIds(cluster, away), ['y', 'z', 'a']);
+  publish(t, cluster, other, 'b');
+  t.deepEqual(historyIds(cluster, away), ['z', 'a', 'b']);
+});

@@ -35,6 +35,7 @@ class RouterHarness {
   readonly answered: { to: NodeId; req: number; result: AppendResult; isDelegated: boolean }[] = [];
   /** This node holds the entries of the log AAAAAAAA up to here. */
   heldUpTo = 0;
+  hasJustWoken = false;
   readonly appended: AppendRequest[] = [];
   readonly toAllReaders: string[] = [];
   readonly toReadersHere: string[] = [];
@@ -55,6 +56,7 @@ class RouterHarness {
     slotOf: () => 0,
     ownerOf: () => this.owner,
     owns: () => this.owner === ME,
+    hasJustWoken: () => this.hasJustWoken,
     nextHopTo: (owner) => this.nextHop ?? owner,
     append: (request) => void this.appended.push(request),
     deliverEphemeral: ({ explicitId }, isHereOnly) => {
@@ -115,6 +117,21 @@ test('a node that is not the owner forwards the publish to the owner, and the an
   t.is(harness.forwarded[0]!.to, B);
   harness.answer(B, OK);
   t.deepEqual(publish.results, [OK]);
+});
+
+test('a node that wakes from a pause neither stores nor passes on what was forwarded to it meanwhile', (t) => {
+  const harness = new RouterHarness();
+  harness.hasJustWoken = true;
+  const publish = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1', hops: 0 };
+  for (const owner of [ME, B]) {
+    harness.owner = owner;
+    harness.router.onForwards(C, encodeForward(publish, 1, 0), 0);
+  }
+  t.deepEqual([harness.appended, harness.forwarded], [[], []]);
+  t.deepEqual(
+    harness.answered.map(({ result }) => result.ok || result.code),
+    ['moved', 'moved'],
+  );
 });
 
 test('an answer from a node that was not asked is ignored', (t) => {

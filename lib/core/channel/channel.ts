@@ -57,6 +57,7 @@ export class Channel {
   #othersInHead = '';
   #othersInHeadLog: SlotLog | null = null;
   #removalReason: GapReason = 'size';
+  #hasUnseenRemovals = false;
   #isBehind = false;
   #lastEntryAt: number;
 
@@ -87,7 +88,7 @@ export class Channel {
     return this.#isEndWithoutContent && this.hasEnded;
   }
 
-  /** The stamp of the last deletion of all messages, even if that entry was removed since; 0 if there was none. */
+  /** The ids of messages up to this stamp are free again, because all messages were deleted then, or may have been. */
   get clearedStamp(): number {
     return this.#clearedStamp;
   }
@@ -131,6 +132,17 @@ export class Channel {
   /** The highest stamp of a delivered entry. */
   get deliveredStamp(): number {
     return this.#deliveredStamp;
+  }
+
+  /** Whether entries were removed on other nodes before this one had seen them, since the last call. */
+  takeUnseenRemovals(): boolean {
+    const had = this.#hasUnseenRemovals;
+    this.#hasUnseenRemovals = false;
+    return had;
+  }
+
+  onUnseenRemovals(): void {
+    this.#hasUnseenRemovals = true;
   }
 
   /** The reason for the most recent removal, for gap notices. */
@@ -234,7 +246,10 @@ export class Channel {
 
   addDeletion(deletion: Deletion): void {
     this.#deletions = [...this.#deletions, deletion];
-    if (deletion.id === null) this.#clearedStamp = Math.max(this.#clearedStamp, deletion.stamp);
+  }
+
+  setClearedStamp(stamp: number): void {
+    this.#clearedStamp = stamp;
   }
 
   /** A deletion has erased the data of this entry. */

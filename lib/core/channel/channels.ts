@@ -187,6 +187,12 @@ export class Channels {
     return true;
   }
 
+  /** This process has just woken from a pause, and does not know yet what has happened meanwhile. */
+  hasJustWoken(now: number): boolean {
+    this.#checkForPause(now);
+    return this.#owner.isPaused;
+  }
+
   /** If the retention timer is late, this process was paused. Then it asks the other nodes what they hold now. */
   #checkForPause(now: number): void {
     if (now < this.#retentionAt + LATE_TIMER_MS || this.#retentionAt === 0) return;

@@ -98,8 +98,11 @@ export class Deduplicator {
     if (entry.isErased && (hasId || !entry.hasExplicitId)) this.#ids.markRemoved(hashOfDeleted(channel, entry));
   }
 
-  /** Frees the ids of the messages before the channel's new `clearedStamp`. `before` is its previous value. */
-  onCleared(channel: Channel, before: number): void {
+  /** Frees the ids of the channel's messages up to this stamp. */
+  freeIds(channel: Channel, stamp: number): void {
+    const before = channel.clearedStamp;
+    if (stamp <= before) return;
+    channel.setClearedStamp(stamp);
     for (let i = 0; i < channel.length; i++) {
       const entry = this.#entries.at(channel.at(i)!);
       if (ownsId(entry, before)) this.#ids.delete(hashOf(channel, entry, before));

@@ -27,9 +27,8 @@ export class Deletions {
     const { stamp } = entry;
     const id = idToDelete(entry);
     if (id === undefined) return;
-    const { clearedStamp } = channel;
     channel.addDeletion({ stamp, id, askedAt });
-    if (channel.clearedStamp !== clearedStamp) this.#deduplicator.onCleared(channel, clearedStamp);
+    if (id === null) this.#deduplicator.freeIds(channel, stamp);
     for (let i = 0; i < channel.length; i++) this.#eraseIfDeleted(channel, channel.at(i)!);
   }
 

@@ -80,6 +80,10 @@ export class Owner {
     for (const queue of this.#queues.values()) for (const request of queue.splice(0)) request.done(TIMED_OUT);
   }
 
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
   /** For a process that was suspended: all publishes wait until `resume`. */
   pause(): void {
     this.#isPaused = true;

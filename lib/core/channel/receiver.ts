@@ -157,7 +157,7 @@ export class Receiver {
     for (const [id, s] of logs) {
       const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
       const part = channel.partOf(log);
-      if (s > part.last) this.#store.skipTo(channel, part, s, now);
+      if (s > part.last) this.#store.skipUnseen(channel, part, s, now);
     }
     this.#store.deduplicator.learnRemoved(channel, producers, now);
   }

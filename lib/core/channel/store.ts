@@ -166,20 +166,27 @@ export class ChannelStore {
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
     const channel = this.#channelOf(log.slot, entry, now);
     const part = channel.partOf(log);
-    if (entry.previous > part.last) this.skipTo(channel, part, entry.previous, now);
+    if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
+      // the missed entries may have cleared the channel; then a new message with the id of an older one is no duplicate
+      if (channel.takeUnseenRemovals()) this.deduplicator.freeIds(channel, entry.stamp - 1);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       return channel;
     }
     log.skipTo(entry.s);
-    this.skipTo(channel, part, entry.s, now);
+    this.#skipTo(channel, part, entry.s, now);
     this.deduplicator.onEntryLate(channel, entry, now);
     return null;
   }
 
   /** The channel's entries up to `s` in this log will not come, because retention removed them on the other nodes. */
-  skipTo(channel: Channel, part: ChannelPart, s: number, now: number): void {
+  skipUnseen(channel: Channel, part: ChannelPart, s: number, now: number): void {
+    channel.onUnseenRemovals();
+    this.#skipTo(channel, part, s, now);
+  }
+
+  #skipTo(channel: Channel, part: ChannelPart, s: number, now: number): void {
     part.skipTo(s);
     if (channel.setDelivered(part, s) && channel.slot.isServed) this.#ports.onGap(channel, now);
   }

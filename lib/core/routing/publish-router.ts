@@ -44,6 +44,8 @@ export interface PublishRouterPorts {
   nextHopTo(owner: NodeId): NodeId;
   /** Whether this node owns the slot in its own table, even if it has yet to find out what others hold of it. */
   owns(slot: Slot): boolean;
+  /** This process has just woken from a pause. */
+  hasJustWoken(now: number): boolean;
   append(request: AppendRequest, now: number): void;
   /** Sends the message to the current readers of the channel: to all, as its owner, or only to those on this node. */
   deliverEphemeral(message: ForwardedPublish, isHereOnly: boolean, now: number): void;
@@ -231,8 +233,10 @@ export class PublishRouter {
     const deadlineAt = now + ROUTING_LIMITS.deadlineMs;
     const m = new ForwardsReader(bytes);
     const linkNumber = this.#linkNumberOf(from);
+    // these may have waited through the pause, while their sender had them stored elsewhere. If it still waits, it sends them again
+    const isStale = this.#ports.hasJustWoken(now);
     while (m.next()) {
-      const { refusal } = m;
+      const refusal = isStale ? SLOT_MOVED : m.refusal;
       if (refusal !== null) {
         if (m.kind !== 'ephemeral') this.#ports.answer(from, m.req, '', refusal, false);
         continue;

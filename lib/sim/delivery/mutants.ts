@@ -36,7 +36,7 @@ const WITHOUT_NUMBERS_AND_IDS: Edit = {
   file: 'client/core/reader',
   find: 'isOld = seq <= progress.seq;',
   replace: '',
-  alsoEdit: { file: 'client/core/reader', find: 'isOld || this.#hasId(m)', replace: 'isOld' },
+  alsoEdit: { file: 'client/core/reader', find: 'isOld || this.#hasId(m, log)', replace: 'isOld' },
 };
 
 export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
@@ -49,7 +49,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'the ids of a channel stay taken after it was cleared',
-    edit: { file: 'core/channel/channel', find: 'if (deletion.id === null)', replace: 'if (false)' },
+    edit: { file: 'core/channel/deletions', find: 'if (id === null)', replace: 'if (false)' },
     profiles: ['arrivals'],
     seedsMax: 1,
     quick: true,
