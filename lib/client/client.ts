@@ -11,9 +11,10 @@ import { PUBLIC_LIMITS } from '../wire/public-limits.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
+import { CLIENT_LIMITS } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
 import type { ClientGap, ClientState, ExportedState } from './core/ports.js';
-import { Emitter } from './emitter.js';
+import { Emitter, type Listener } from './emitter.js';
 import {
   type ClientOptions,
   checkTransports,
@@ -54,10 +55,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #tokens: TokenSource | undefined;
   #stopWatching: (() => void) | undefined;
+  /** Messages of the user's own channel that the application has asked to resume, while it has no listener yet. */
+  #unheard: WireMessage<T>[] | undefined;
+  /** The listeners of `message` have a place in the user's own channel, which a subscription to it must not move. */
+  #hasOwnPlace: boolean;
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
     const { user = '', token, getToken, apiKey, state } = options;
+    this.#hasOwnPlace = state !== undefined || (options.after ?? 'now') !== 'now';
+    if (this.#hasOwnPlace) this.#unheard = [];
     const names = checkTransports(options.transports ?? platform.transports);
     const loaders = names.map((name) => loaderOf(name, platform, apiKey));
     const transports = new TransportSelector(loaders, {
@@ -110,6 +117,14 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     });
   }
 
+  override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
+    if (event === 'message') {
+      for (const message of this.#unheard ?? []) queueMicrotask(() => this.emit('message', message));
+      this.#unheard = undefined;
+    }
+    return super.on(event, listener);
+  }
+
   get state(): ClientState {
     return this.#core.state;
   }
@@ -146,8 +161,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     checkChannel(channel);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
+    const isApart = this.#hasOwnPlace && channel[0] === '@';
     if (shared === undefined) {
-      this.#core.subscribe(channel, after, membersFor(options.presence, this.#runtime.now()));
+      this.#core.subscribe(channel, isApart ? undefined : after, membersFor(options.presence, this.#runtime.now()));
       shared = new SharedChannel(channel, {
         client: this,
         core: this.#core,
@@ -160,7 +176,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       this.#channels.set(channel, shared);
       this.#runtime.reschedule();
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after) as Subscription<D>;
+    return shared.subscribe(after, isApart) as Subscription<D>;
   }
 
   /**
@@ -226,8 +242,18 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #deliver(channel: string, message: WireMessage): void {
-    if (this.#core.readers.get(channel)?.isOwn && !message.delete) this.emit('message', message as WireMessage<T>);
-    this.#channels.get(channel)?.deliver(message);
+    const shared = this.#channels.get(channel);
+    if (this.#core.readers.get(channel)?.isOwn && !message.delete) {
+      this.#hasOwnPlace = true;
+      this.emit('message', message as WireMessage<T>);
+      // an application that reads the channel through a subscription, or not at all, never adds a listener
+      if (shared) this.#unheard = undefined;
+      else if (this.#unheard?.push(message as WireMessage<T>) === CLIENT_LIMITS.deferredMax) {
+        this.#unheard = undefined;
+        warnUnheard(gapError({ channel, reason: 'overflow', position: message.position }));
+      }
+    }
+    shared?.deliver(message);
   }
 
   #onGap(gap: ClientGap, before: After): void {

@@ -39,10 +39,10 @@ export class SharedChannel implements SubscriptionParent {
     return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
   }
 
-  /** The first subscription starts together with the client's reader. A later one may have to start elsewhere. */
-  subscribe(after: After | undefined): Subscription {
+  /** The first subscription starts together with the client's reader. A later one, or one that `isApart`, may start elsewhere. */
+  subscribe(after: After | undefined, isApart = false): Subscription {
     const subscription = new Subscription(this.channel, this, this.#parent, this.#reader);
-    const start = this.#subscriptions.size === 0 ? undefined : this.#separateStart(after);
+    const start = this.#subscriptions.size === 0 && !(isApart && after) ? undefined : this.#separateStart(after);
     this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#parent, start));
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;

@@ -269,3 +269,51 @@ test.serial('the exported state keeps channels that the client has not read yet,
     t.deepEqual(await loop(last.subscribe(name), 1), [1]);
   }
 });
+
+async function aliceWithThreeMessages(t: ExecutionContext) {
+  const { node, client } = await start(t, {}, { user: 'alice' });
+  await client.ready();
+  const state = client.exportState();
+  await client.close();
+  for (const n of [1, 2, 3]) await node.publish('@alice', n);
+  const again = connect(node.url, { user: 'alice', state });
+  t.teardown(() => again.close());
+  return { node, client: again };
+}
+
+test("a listener that is added after `ready()` gets what came to the user's own channel meanwhile", async (t) => {
+  const { client } = await aliceWithThreeMessages(t);
+  await client.ready();
+  // the answer comes after the messages
+  await client.history('@alice');
+  const got: unknown[] = [];
+  client.on('message', ({ data }) => got.push(data));
+  await until('the messages', () => got.length === 3);
+  t.deepEqual(got, [1, 2, 3]);
+});
+
+test("a subscription to the user's own channel does not change what the client's listeners get", async (t) => {
+  const { node, client } = await aliceWithThreeMessages(t);
+  const [got, last]: unknown[][] = [[], []];
+  client.on('message', ({ data }) => got!.push(data));
+  client.subscribe('@alice', { last: 1 }).on('message', ({ data }) => last!.push(data));
+  await client.ready();
+  await node.publish('@alice', 4);
+  await until('the last message', () => got!.includes(4) && last!.includes(4));
+  t.deepEqual(got, [1, 2, 3, 4]);
+  t.deepEqual(last, [3, 4]);
+});
+
+test('ids are free again for a reader that has missed the clearing of the channel in a gap', async (t) => {
+  const { node, client } = await start(t, { history: 2 });
+  const first = client.subscribe('jobs');
+  await client.ready();
+  await Promise.all([loop(first, 1), publish(node, [1])]);
+  const state = client.exportState();
+  await node.deleteHistory('jobs');
+  await publish(node, [7, 8, 9, 1]);
+  const again = connect(node.url, { state });
+  t.teardown(() => again.close());
+  const jobs = again.subscribe('jobs').on('gap', () => undefined);
+  t.deepEqual(await loop(jobs, 1), [9, 1]);
+});

@@ -50,8 +50,8 @@ export class ChannelReader {
   /** Needed because an empty channel has a position too, although its vector is empty. */
   #isPositionKnown = false;
   readonly #publishers = new Map<string, PublisherProgress>();
-  /** The latest message ids, except default ones, `<publisher>.<seq>`. True for those of deletions. */
-  readonly #ids = new Map<string, boolean>();
+  /** The latest message ids, except default ones, `<publisher>.<seq>`. Each with its log, '' if that is unknown; null for a deletion. */
+  readonly #ids = new Map<string, string | null>();
   /** Number of gaps so far. After each, the `seq` of every publisher may jump once. */
   #gapCount = 0;
   /** The last hole found, after message `seq` of `publisher`, and how often it was found. */
@@ -61,7 +61,7 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, false);
+    for (const id of restored?.ids ?? []) this.#ids.set(id, '');
   }
 
   /** Sets the start, and forgets any earlier progress. */
@@ -112,7 +112,7 @@ export class ChannelReader {
       isOld = seq <= progress.seq;
       if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher!, progress);
     }
-    if (isOld || this.#hasId(m)) {
+    if (isOld || this.#hasId(m, log)) {
       // it may come from another log or publisher session than the first time, so update position and progress
       this.accept(m);
       return 'duplicate';
@@ -122,8 +122,8 @@ export class ChannelReader {
   }
 
   /** The history was deleted, so new messages may have the ids of earlier ones. */
-  freeIds(): void {
-    for (const [id, isDeletion] of this.#ids) if (!isDeletion) this.#ids.delete(id);
+  freeIds(keepsKnownLogs = false): void {
+    for (const [id, log] of this.#ids) if (log === '' || (log && !keepsKnownLogs)) this.#ids.delete(id);
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -132,7 +132,7 @@ export class ChannelReader {
     const { log, s } = entryOfPosition(m.position);
     const position = this.#vector.advance(m.position, log, s);
     if (m.publisher !== undefined && m.seq !== undefined) this.#noteProgress(m.publisher, m.seq, position);
-    if (!hasDerivedId(m)) this.#addId(m);
+    if (!hasDerivedId(m)) this.#addId(m, log);
     return position;
   }
 
@@ -149,6 +149,8 @@ export class ChannelReader {
   /** Messages before `position` are missing. For `unknown` and `lost`, the logs that `position` does not name are gone too. */
   onGap(position: string, reason: GapReason): void {
     this.#vector.merge(position, reason !== 'size' && reason !== 'age' && reason !== 'overflow');
+    // a deletion of the history may be among the missing messages. But after a split, `size` also precedes true duplicates
+    this.freeIds(reason === 'size');
     this.allowJumps();
   }
 
@@ -189,8 +191,9 @@ export class ChannelReader {
   }
 
   /** Whether the reader has the message, by its id. For another session's `<publisher>.<seq>`, that session's progress tells. */
-  #hasId(m: WireMessage): boolean {
-    if (this.#ids.has(m.id)) return true;
+  #hasId(m: WireMessage, log: string): boolean {
+    // an owner puts an id into its log again only if the id is free
+    if (this.#ids.has(m.id)) return m.seq !== undefined || this.#ids.get(m.id) !== log;
     if (hasDerivedId(m)) return false;
     const dot = m.id.lastIndexOf('.');
     const progress = dot < 0 ? undefined : this.#publishers.get(m.id.slice(0, dot));
@@ -206,8 +209,8 @@ export class ChannelReader {
       this.#publishers.delete(this.#publishers.keys().next().value!);
   }
 
-  #addId(m: WireMessage): void {
-    this.#ids.set(m.id, m.delete === true);
+  #addId(m: WireMessage, log: string): void {
+    this.#ids.set(m.id, m.delete ? null : log);
     if (this.#ids.size > CLIENT_LIMITS.idsPerChannel) this.#ids.delete(this.#ids.keys().next().value!);
   }
 }

@@ -138,7 +138,8 @@ export class AppSubscription<T = unknown>
   #checkRoom(): void {
     if (!this.#isFull || [...this.#backlogs].some(({ hasRoom }) => !hasRoom)) return;
     this.#isFull = false;
-    this.resume();
+    // not at once, or a deletion could overtake the message that the loop is just getting
+    setImmediate(() => this.#isFull || this.resume());
   }
 
   #read(): void {
