@@ -8,7 +8,8 @@ import { isLongerThan } from './names.js';
 import { PUBLIC_LIMITS } from './public-limits.js';
 
 /** Built-in types whose content JSON.stringify drops or garbles. Their names also work for values of another realm. */
-const NOT_JSON = /(?:Map|Set|RegExp|Error|Promise|Blob|File|DataView|Buffer|Array|Iterator|Generator)]$/;
+const NOT_JSON =
+  /(?:Map|Set|RegExp|Error|Promise|Blob|File|DataView|Buffer|Array|Iterator|Generator|Params|FormData|Headers|Stream)]$/;
 
 /**
  * Returns a value as JSON text. Bytes are copied, because the caller may reuse its buffer before they are sent.
@@ -51,7 +52,8 @@ function checkValue(given: unknown, key: string | number, depth: number): void {
   const { toJSON } = (given ?? 0) as { toJSON?: unknown };
   const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, key) : given;
   const isInvalidDate = value === null && given instanceof Date;
-  if (isInvalidDate || (typeof value === 'number' && !Number.isFinite(value))) throw new Error(`${key} is ${given}`);
+  if (isInvalidDate || ((typeof value === 'number' || value instanceof Number) && !Number.isFinite(+value)))
+    throw new Error(`${key} is ${given}`);
   if (typeof value !== 'object' || value === null) return;
   if (depth === PUBLIC_LIMITS.jsonDepthMax) throw new Error(`it is nested deeper than ${depth} levels, or circular`);
   if (Array.isArray(value)) {
@@ -64,5 +66,5 @@ function checkValue(given: unknown, key: string | number, depth: number): void {
 
 /** Such as `[object Map]`; '' for a plain object. */
 function tagOf(value: unknown): string {
-  return value?.constructor === Object ? '' : Object.prototype.toString.call(value);
+  return value && Object.getPrototypeOf(value) === Object.prototype ? '' : Object.prototype.toString.call(value);
 }

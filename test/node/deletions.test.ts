@@ -28,6 +28,16 @@ test('an app can delete one message, or all messages of a channel', async (t) =>
   t.is((await remove(node, 'a/b/c')).status, 400, 'slashes in names must be encoded');
 });
 
+test('a deletion that names its message in the body deletes nothing', async (t) => {
+  const node = await startNode(t);
+  await node.publish('room', 1, { id: 'a' });
+  const withBody = (body: string) =>
+    call(node, '/v1/history/room', { method: 'DELETE', body, headers: { 'content-type': 'application/json' } });
+  t.is((await withBody('{"id":"b"}')).status, 400);
+  t.deepEqual(await idsOf(node), ['a']);
+  t.is((await withBody('{}')).status, 200);
+});
+
 test('only an app can delete messages', async (t) => {
   const node = await startNode(t, { apiKey: 'the api key' });
   t.is((await remove(node, 'room/a')).status, 401);

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
-import { HalodError } from '../../wire/errors.js';
+import { type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
@@ -52,13 +52,19 @@ export function publish(context: NodeContext, draft: Draft): Promise<PublishedRe
   return store(context, hasId ? draft : { ...draft, explicitId: context.random.name(ID_BYTES) });
 }
 
-/** Deletes the message with this id or, if `id` is null, all messages so far. @throws HalodError */
-export function deleteMessages(context: NodeContext, channel: string, id: string | null): Promise<PublishedResult> {
+/** Deletes the message with this id or, if `id` is null, all messages so far. `finalCode` is not retried. @throws HalodError */
+export function deleteMessages(
+  context: NodeContext,
+  channel: string,
+  id: string | null,
+  finalCode?: ErrorCode,
+): Promise<PublishedResult> {
   if (id !== null) checkId(id);
-  return publish(context, { ...draftOf(channel, id, {}), kind: 'deletion' });
+  const explicitId = context.random.name(ID_BYTES);
+  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, finalCode);
 }
 
-async function store(context: NodeContext, message: Draft): Promise<PublishedResult> {
+async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
   for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
@@ -66,7 +72,7 @@ async function store(context: NodeContext, message: Draft): Promise<PublishedRes
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const mustGiveUp = context.core.state === 'left' || context.now() + waitMs > firstTriedAt + RETRY_FOR_MS;
-    if (!error.retry || mustGiveUp) throw error;
+    if (!error.retry || error.code === finalCode || mustGiveUp) throw error;
     await delay(waitMs);
   }
 }

@@ -266,7 +266,13 @@ export class Router {
   async #delete(call: Call): Promise<void> {
     this.#context.authenticator.requireApp(await this.#admit(call));
     const { channel, id } = deletionFrom(call.rest, call.target.query);
-    const { copies } = await deleteMessages(this.#context, channel, id);
+    // a body such as {"id":"a"} would be ignored, and the whole history deleted
+    const { headers } = call.request;
+    const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
+    if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
+      throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
+    // as for a publish, the caller learns at once that too few nodes are up
+    const { copies } = await deleteMessages(this.#context, channel, id, 'copies');
     this.#answer(call, () => JSON.stringify({ channel, id, copies }));
   }
 
