@@ -1,5 +1,6 @@
 /** halod as its users start it, one process per node. `TortureCluster` itself causes no faults. */
 import { createRequire } from 'node:module';
+import { join, resolve } from 'node:path';
 import { TortureCluster } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
 import type { ComparedSystem } from './system.js';
@@ -16,6 +17,8 @@ interface Variant {
   readonly options?: readonly string[];
   readonly onDisk?: boolean;
   readonly wire?: WireName;
+  /** The folder of another build of halod. @throws if there is none */
+  readonly release?: () => string;
 }
 
 function systemOf({
@@ -26,6 +29,7 @@ function systemOf({
   options = [],
   onDisk,
   wire = 'halod',
+  release,
 }: Variant): ComparedSystem {
   return {
     name,
@@ -34,11 +38,14 @@ function systemOf({
     configuration: `${COMMON}; ${configuration}`,
     wire,
     isClustered: true,
-    versions: () => ({ halod: (createRequire(import.meta.url)('halod/package.json') as { version: string }).version }),
+    versions: () => ({
+      halod: (createRequire(import.meta.url)(join(release?.() ?? 'halod', 'package.json')) as { version: string })
+        .version,
+    }),
     async start(nodes, _directory, extraOptions = []) {
       const network = new LoopbackNetwork();
       const cluster = new TortureCluster({ network, options: [...options, ...extraOptions], onDisk, isVerbose: false });
-      await cluster.startAll(nodes);
+      await cluster.startAll(nodes, release?.());
       return {
         endpoints: cluster.live.map(({ process }) => ({ host: '127.0.0.1', port: process.port })),
         nodes: cluster.live.map(({ process }) => process),
@@ -52,6 +59,18 @@ export const halod = systemOf({
   title: 'halod',
   guarantee: 'each message once',
   configuration: 'copies 3, acks 2',
+});
+
+export const halodEarlier = systemOf({
+  name: 'halod-earlier',
+  title: 'halod, an earlier release',
+  guarantee: 'each message once',
+  configuration: 'copies 3, acks 2',
+  release() {
+    const folder = process.env['EARLIER_HALOD'];
+    if (!folder) throw new Error('set EARLIER_HALOD to a folder in which an earlier release is built');
+    return resolve(folder);
+  },
 });
 
 export const halodOneCopy = systemOf({

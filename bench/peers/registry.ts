@@ -1,6 +1,6 @@
 /** Every compared system, in the order in which the results list them. */
 import { centrifugo, centrifugoHistory } from './centrifugo.js';
-import { halod, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
+import { halod, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
 import { jetstream, nats } from './nats.js';
 import { nchan } from './nchan.js';
 import { rawWs } from './raw-ws.js';
@@ -9,6 +9,7 @@ import type { ComparedSystem } from './system.js';
 
 export const SYSTEMS: readonly ComparedSystem[] = [
   halod,
+  halodEarlier,
   halodOneCopy,
   halodOnDisk,
   halodEphemeral,

@@ -74,8 +74,8 @@ export class TortureCluster {
   }
 
   /** Starts the nodes `n1`, `n2` and so on, one after the other, and waits until all agree on the table. */
-  async startAll(count: number): Promise<void> {
-    for (let i = 1; i <= count; i++) await this.start(`n${i}`);
+  async startAll(count: number, release?: string): Promise<void> {
+    for (let i = 1; i <= count; i++) await this.start(`n${i}`, [], release);
     await this.untilAgreed();
   }
 
