@@ -275,7 +275,8 @@ export class PublishSender {
       queue = this.#queues.get(publish.channel);
       if (queue === undefined) continue;
       if (queue.isBroken) this.#repairQueue(queue, now);
-      if (!queue.isIdle && queue.retryAt <= now) this.#schedule(queue);
+      // `flush` decides whether its delay is over, because `now` of a lost connection is only when it was last heard
+      if (!queue.isIdle) this.#schedule(queue);
     }
   }
 
