@@ -106,6 +106,8 @@ export interface NodeOptions {
   readonly trustProxy: readonly string[];
   /** Memory for data that clients have not read yet, or not finished sending. */
   readonly clientMemory: number;
+  /** How long an HTTP connection stays open between two requests. */
+  readonly idleTimeoutMs: number;
   readonly drainTimeoutMs: number;
   /** Clients per second that this node accepts in total. */
   readonly connectRate: number;
@@ -278,6 +280,15 @@ export const OPTIONS: readonly OptionSpec[] = [
   ...HISTORY_OPTIONS,
   ...SECURITY_OPTIONS,
   ...LIMIT_OPTIONS,
+  option('idleTimeoutMs', {
+    name: 'idle-timeout',
+    placeholder: 'TIME',
+    kind: duration(SECOND, DAY),
+    // Caddy keeps idle connections for 120 s, Traefik for 90 s, and nginx and AWS's load balancer for 60 s
+    default: 125 * SECOND,
+    group: 'operation',
+    help: 'how long an HTTP connection stays open between requests; it must be longer than at a load balancer in front',
+  }),
   option('drainTimeoutMs', {
     name: 'drain-timeout',
     placeholder: 'TIME',

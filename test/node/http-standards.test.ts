@@ -88,3 +88,10 @@ test('a token from a clock that is ahead may be tried again, and one without aud
   t.regex((await errorOf({})).message, /has no aud/);
   t.is(await errorOf({}, open), undefined);
 });
+
+test('idle connections stay open for longer than proxies keep them, or as long as the option says', async (t) => {
+  const keepAliveOf = async (options = {}): Promise<string | null> =>
+    (await call(await startNode(t, options), '/livez')).headers.get('keep-alive');
+  t.is(await keepAliveOf(), 'timeout=125');
+  t.is(await keepAliveOf({ idleTimeoutMs: 620_000 }), 'timeout=620');
+});

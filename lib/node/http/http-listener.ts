@@ -19,11 +19,12 @@ export interface RequestTimeouts {
   readonly requestMs: number;
   /** How often these limits are checked. */
   readonly checkMs: number;
+  /** Between two requests. */
+  readonly idleMs?: number;
 }
 
-const REQUEST_TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 5_000 };
-const KEEP_ALIVE_TIMEOUT_MS = 15_000;
-const IDLE_TIMEOUT_MS = 120_000;
+export const REQUEST_TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 5_000 };
+const SILENCE_TIMEOUT_MS = 120_000;
 const HEADERS_MAX = 100;
 const HEADER_BYTES_MAX = 16 * 1024;
 
@@ -35,17 +36,17 @@ export class HttpListener {
   /** Requests that wait until the port is closed; null unless it is being closed. */
   #delayed: (() => void)[] | null = null;
 
-  constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts = REQUEST_TIMEOUTS) {
+  constructor(stats: Pick<Stats, 'sockets'>, timeouts: RequestTimeouts) {
     this.#server = createServer({
       headersTimeout: timeouts.headersMs,
       requestTimeout: timeouts.requestMs,
       connectionsCheckingInterval: timeouts.checkMs,
-      keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
+      keepAliveTimeout: timeouts.idleMs,
       maxHeaderSize: HEADER_BYTES_MAX,
       noDelay: true,
     });
     // closes connections that do not read an answer, or send nothing; streams and polls have their own timeouts
-    this.#server.timeout = IDLE_TIMEOUT_MS;
+    this.#server.timeout = SILENCE_TIMEOUT_MS;
     this.#server.maxHeadersCount = HEADERS_MAX;
     this.#sockets = new Sockets(this.#server, stats);
     this.endpoint = new HttpEndpoint({

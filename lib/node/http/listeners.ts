@@ -10,7 +10,7 @@ import { isWildcard } from '../listen-url.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
 import { Certificate } from '../tls/certificate.js';
-import { HttpListener } from './http-listener.js';
+import { HttpListener, REQUEST_TIMEOUTS } from './http-listener.js';
 import { ServerMount } from './server-mount.js';
 
 export class Listeners {
@@ -29,9 +29,11 @@ export class Listeners {
     const { server, path = DEFAULT_PATH } = embedding;
     // for an app's server: without a cluster secret, only nodes on this machine may connect
     const checkNode = options.clusterSecret.length > 0 || options.insecure ? () => undefined : checkSameMachine;
-    this.#public = server === undefined ? new HttpListener(stats) : new ServerMount(server, path, stats, checkNode);
+    const timeouts = { ...REQUEST_TIMEOUTS, idleMs: options.idleTimeoutMs };
+    this.#public =
+      server === undefined ? new HttpListener(stats, timeouts) : new ServerMount(server, path, stats, checkNode);
     // connections of operators do not count in the metrics, so this listener has its own counter
-    this.#admin = options.adminPort === null ? null : new HttpListener({ sockets: 0 });
+    this.#admin = options.adminPort === null ? null : new HttpListener({ sockets: 0 }, timeouts);
   }
 
   /** URL for operators; '' without `--admin-port`. */
