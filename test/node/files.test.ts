@@ -1,5 +1,5 @@
 /** Files that a node serves to browsers: the console, and those of `--assets`. */
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, utimes, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -94,6 +94,39 @@ test('a directory of assets is served, and no other files', async (t) => {
     const { status, body } = await call(node, path);
     t.true(status === 404 || !JSON.stringify(body).includes('secret'), path);
   }
+});
+
+test('assets are found under the names that people give them, and a directory gets its slash', async (t) => {
+  const assets = await makeAssets(t);
+  const types = {
+    'my photo.JPG': 'image/jpeg',
+    'Grüße.PNG': 'image/png',
+    '100%.mjs': 'text/javascript; charset=utf-8',
+  };
+  for (const name of Object.keys(types)) await writeFile(join(assets, name.normalize('NFD')), name);
+  await writeFile(join(assets, 'sub/index.html'), 'sub');
+  await mkdir(join(assets, 'chart.js'));
+  const node = await startNode(t, { assets });
+  for (const [name, type] of Object.entries(types)) {
+    const { body, headers } = await call(node, `/${encodeURIComponent(name)}`);
+    t.deepEqual([body, headers.get('content-type')], [name, type]);
+  }
+  t.like(await fetch(`${node.url}/sub?a=1`), { status: 200, url: `${node.url}/sub/?a=1` });
+  t.is((await call(node, '/%E4.png')).status, 404);
+});
+
+test('the tag of an asset depends on its content alone, and also matches in a list or if a proxy has made it weak', async (t) => {
+  const [first, second] = [await makeAssets(t), await makeAssets(t)];
+  await utimes(join(second, 'index.html'), 1, 1);
+  await writeFile(join(second, 'sub/page.js'), 'export { }');
+  for (const assets of [first, second]) await utimes(join(assets, 'sub/page.js'), 1, 1);
+  const [a, b] = [await startNode(t, { assets: first }), await startNode(t, { assets: second })];
+  const statusAtB = async (path: string): Promise<number> => {
+    const etag = (await call(a, path)).headers.get('etag');
+    return (await call(b, path, { headers: { 'if-none-match': `"other", W/${etag}` } })).status;
+  };
+  t.is(await statusAtB('/'), 304);
+  t.is(await statusAtB('/sub/page.js'), 200);
 });
 
 for (const path of [

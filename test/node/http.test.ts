@@ -170,7 +170,7 @@ for (const [method, path, init, code] of [
     const node = await startNode(t);
     const reply = await call(node, path, { method, ...init });
     t.true(isError(reply, code), `${reply.status} ${JSON.stringify(reply.body)}`);
-    if (code === 'method-not-allowed') t.regex(reply.headers.get('allow') ?? '', /^(GET|POST)(, DELETE)?$/);
+    if (code === 'method-not-allowed') t.regex(reply.headers.get('allow') ?? '', /^(GET|POST)(, (DELETE|POST))?$/);
   });
 }
 

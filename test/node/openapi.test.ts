@@ -42,6 +42,7 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   publish: { path: '/v1/publish', body: { channel: 'room', data: 1, id: 'one' } },
   history: { path: '/v1/history/room' },
   poll: { path: '/v1/poll?channel=room&after=start&wait=0' },
+  pollByBody: { path: '/v1/poll', body: { channels: [{ channel: 'room', after: 'start' }], waitMs: 0 } },
   presence: { path: '/v1/presence/room' },
   locate: { path: '/v1/locate/room' },
   user: { path: '/v1/user' },

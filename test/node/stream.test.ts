@@ -165,7 +165,7 @@ test('a HEAD request for a stream is refused', async (t) => {
   const node = await startNode(t);
   const { status, headers } = await fetch(`${node.url}/v1/subscribe?channel=room`, { method: 'HEAD' });
   t.is(status, 405);
-  t.is(headers.get('allow'), 'GET');
+  t.is(headers.get('allow'), 'GET, POST');
 });
 
 test('a poll waits for the first message, and the next continues from the returned position', async (t) => {

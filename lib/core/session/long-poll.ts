@@ -13,13 +13,17 @@ import { formatPosition } from '../../wire/position.js';
 import type { ClientAccess } from '../access/revocations.js';
 import type { HistoryResult, NodeCore, SessionHandle } from '../api.js';
 import type { StreamPositions } from './stream-positions.js';
-import type { SessionSink } from './types.js';
+import type { DirectUrlOf, SessionSink } from './types.js';
 
 export interface LongPollRequest extends ClientAccess {
   readonly address?: string;
   readonly info?: string;
   readonly positions: StreamPositions;
   readonly after: After;
+  /** Takes precedence over `after`, by channel. The answer then has a position for each channel instead of one for all. */
+  readonly starts?: ReadonlyMap<string, After>;
+  /** If it is set, the answer says where the client should go if this node dies. */
+  readonly directUrlOf?: DirectUrlOf | undefined;
   /** The client's position belongs to another list of channels, so it gets a gap notice for each channel. */
   readonly hasMismatchedPosition: boolean;
   readonly waitMs: number;
@@ -62,6 +66,7 @@ export class LongPoll<M> implements SessionSink {
   readonly #request: LongPollRequest;
   readonly #ports: LongPollPorts<M>;
   #session: SessionHandle | null = null;
+  #fallbacks: { readonly next: readonly string[]; readonly spreadMs: number } | undefined;
   /** Channels with a message that did not fit into the answer. Their positions stay before it, so the next poll returns it. */
   readonly #truncated = new Set<string>();
   /** Bytes of missed messages. */
@@ -79,9 +84,9 @@ export class LongPoll<M> implements SessionSink {
   }
 
   start(): void {
-    const { positions, after, hasMismatchedPosition } = this.#request;
+    const { positions, after, starts, hasMismatchedPosition } = this.#request;
     if (hasMismatchedPosition) for (const channel of positions.channels) this.gaps.push({ channel, reason: 'unknown' });
-    if (after === 'now' || hasMismatchedPosition) this.#open();
+    if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#open();
     else this.#catchUp(0);
   }
 
@@ -89,12 +94,15 @@ export class LongPoll<M> implements SessionSink {
   answer(this: LongPoll<string>): string {
     // JSON.stringify leaves out fields that are undefined
     const unlessEmpty = <T>(items: readonly T[]): readonly T[] | undefined => (items.length === 0 ? undefined : items);
+    const { positions, starts } = this.#request;
     const rest = {
-      position: this.#request.positions.toString(),
+      position: starts === undefined ? positions.toString() : undefined,
+      positions: starts && positions.channels.map((channel) => ({ channel, position: positions.positionOf(channel) })),
       gap: this.gaps.length > 0,
       gaps: unlessEmpty(this.gaps),
       presence: unlessEmpty(this.presence),
       ended: unlessEmpty(this.#ended),
+      ...this.#fallbacks,
     };
     return `{"messages":[${this.messages.join(',')}],${JSON.stringify(rest).slice(1)}`;
   }
@@ -102,17 +110,17 @@ export class LongPoll<M> implements SessionSink {
   // missed messages
 
   #catchUp(index: number): void {
-    const { positions, after, waitMs, presence } = this.#request;
+    const { positions, after, starts, waitMs, presence, directUrlOf } = this.#request;
     const channel = positions.channels[index];
     if (this.#isFinished) return;
     if (channel === undefined) {
       const isDue = this.messages.length > 0 || this.gaps.length > 0;
-      // a client with presence needs a session even if every poll finds messages, so that others see it
-      if (waitMs === 0 || (isDue && !presence?.size)) this.finish(null);
+      // even if every poll finds messages, a client needs a session to be seen by others, or to learn of other nodes
+      if (waitMs === 0 || (isDue && !presence?.size && directUrlOf === undefined)) this.finish(null);
       else this.#open();
       return;
     }
-    const from = isStartWord(after) ? after : positions.positionOf(channel)!;
+    const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
     // even if the answer is full, one message of each channel, so that a busy channel does not hold up the others
     const isFull = this.#missedBytes >= LIMITS.pollBytesMax;
     const limit = isFull ? 1 : Math.max(1, LIMITS.pollMessagesMax - this.messages.length);
@@ -163,7 +171,9 @@ export class LongPoll<M> implements SessionSink {
         firstConnectedAt,
         info,
         relay: true,
-        movable: false,
+        // a session that must be relayed never moves, but this makes it get `next`
+        movable: this.#request.directUrlOf !== undefined,
+        directUrlOf: this.#request.directUrlOf,
         // a poll that does not wait should not make the user appear in presence
         hidden: waitMs === 0 && !this.#request.presence?.size,
         ...(user === '' ? {} : { after: startOf(`@${user}`) }),
@@ -218,6 +228,12 @@ export class LongPoll<M> implements SessionSink {
       case 'error':
         return this.finish(message.error);
       case 'connected':
+      case 'next':
+        if (this.#request.directUrlOf === undefined || message.next.length === 0) return;
+        this.#fallbacks = { next: message.next, spreadMs: message.spreadMs };
+        // the client needs new addresses before this node dies
+        if (message.type === 'next') this.#finishSoon();
+        return;
       case 'redirect':
       case 'unsubscribed':
       case 'message':
@@ -225,9 +241,8 @@ export class LongPoll<M> implements SessionSink {
       case 'history':
       case 'presence':
       case 'move':
-      case 'next':
       case 'pong':
-        // the welcome, answers to requests that a poll never sends, and instructions that it cannot follow
+        // answers to requests that a poll never sends, and instructions that it cannot follow
         return;
       default:
         message satisfies never;

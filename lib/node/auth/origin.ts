@@ -23,6 +23,7 @@ type RequestHead = Pick<IncomingMessage, 'method' | 'url' | 'headers'>;
 const NODE_HOSTS_REFRESH_MS = 5_000;
 /** Names that no one can register, so they cannot belong to a foreign site. */
 const PRIVATE_NAME = /^[^.]+$|\.(?:home\.arpa|internal|lan|local|localhost|svc|test)$/;
+const ANY_SITE = /^(?:[^/]*\/\/)?[*.]+(?::[^/]*)?\/?$/;
 
 export class Origins {
   readonly #authenticator: Pick<Authenticator, 'isApiKey'>;
@@ -33,6 +34,8 @@ export class Origins {
   readonly #usesCookies: boolean;
   /** From `--origin`. */
   readonly #patterns: readonly RegExp[];
+  /** The same without `*` and patterns such as `https://*`, which match every site. */
+  readonly #namedPatterns: readonly RegExp[];
   readonly #ownHosts: ReadonlySet<string>;
   #nodeHosts: ReadonlySet<string> = new Set();
   #nodeHostsReadAt = Number.NEGATIVE_INFINITY;
@@ -53,6 +56,7 @@ export class Origins {
     this.#usesTokens = usesTokens(options) && !usesCookies;
     this.#usesCookies = usesCookies;
     this.#patterns = options.origins.map(patternOf);
+    this.#namedPatterns = this.#patterns.filter((_, i) => !ANY_SITE.test(options.origins[i]!));
     const nodeUrls = [options.advertise, ...options.seeds.map((seed) => nodeUrlOf(seed))].filter(Boolean);
     this.#ownHosts = new Set([options.host.toLowerCase(), ...nodeUrls.map(hostOf)]);
   }
@@ -69,6 +73,16 @@ export class Origins {
       const page = origin === 'null' ? 'an opaque origin' : JSON.stringify(origin);
       this.#refuse(`pages of ${page} may not use this node; allow them with the option origins (--origin)`);
     }
+  }
+
+  /**
+   * Whether the page may read answers to requests with its user's cookies. Not if it is only accepted because all pages are, nor
+   * if it hides its origin, because any page can get a proof from elsewhere.
+   */
+  allowsCookies(request: RequestHead): boolean {
+    const { origin } = request.headers;
+    if (origin === undefined || origin === 'null' || !this.#isRestricted) return false;
+    return this.#matchesPattern(origin, this.#namedPatterns) || this.#isOwnPage(origin, request);
   }
 
   #refuse(why: string): never {
@@ -95,11 +109,14 @@ export class Origins {
   }
 
   #allowsOrigin(request: RequestHead): boolean {
-    const { origin, host, 'x-forwarded-host': publicHost } = request.headers;
+    const { origin } = request.headers;
     if (request.headers['sec-fetch-site'] === 'same-origin') return true;
     if (origin === undefined || !this.#isRestricted || this.#matchesPattern(origin)) return true;
     // browsers send this after a redirect from another node, which has checked the real origin
-    if (origin === 'null') return this.#hasOriginProof(request);
+    return origin === 'null' ? this.#hasOriginProof(request) : this.#isOwnPage(origin, request);
+  }
+
+  #isOwnPage(origin: string, { headers: { host, 'x-forwarded-host': publicHost } }: RequestHead): boolean {
     const pageHost = hostOf(origin);
     if (pageHost === '') return false;
     // pages that nodes serve themselves
@@ -116,10 +133,10 @@ export class Origins {
     return !this.#usesTokens || this.#patterns.length > 0;
   }
 
-  #matchesPattern(origin: string): boolean {
+  #matchesPattern(origin: string, patterns = this.#patterns): boolean {
     // a pattern with two stars takes quadratic time on a long origin
     if (origin.length > LIMITS.urlBytesMax) return false;
-    return this.#patterns.some((pattern) => pattern.test(origin.toLowerCase()));
+    return patterns.some((pattern) => pattern.test(origin.toLowerCase()));
   }
 
   #hasOriginProof({ url = '/' }: RequestHead): boolean {

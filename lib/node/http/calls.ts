@@ -110,6 +110,16 @@ const REVOKED = object({ nodes: COUNT, missing: COUNT });
 // `id` is null if all messages were deleted
 const DELETED = object({ channel: TEXT, id: { type: ['string', 'null'] }, copies: COUNT });
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
+const POLLED = {
+  messages: list(MESSAGE),
+  gap: FLAG,
+  'gaps?': list(object({ channel: TEXT, reason: TEXT })),
+  'ended?': list(TEXT),
+  'presence?': list(ANYTHING),
+  'next?': list(TEXT),
+  'spreadMs?': COUNT,
+};
+const CHANNELS = list(object({ channel: TEXT, 'after?': QUERY.after, 'presence?': ANYTHING }));
 
 const CALLS_BY_PATH = {
   publish: {
@@ -131,14 +141,22 @@ const CALLS_BY_PATH = {
     path: '/v1/poll',
     summary: 'wait for messages; send the position of the answer as `after` in the next call',
     query: ['channel', 'after', 'last', 'wait', 'presence'],
-    answer: object({
-      messages: list(MESSAGE),
-      position: TEXT,
-      gap: FLAG,
-      'gaps?': list(object({ channel: TEXT, reason: TEXT })),
-      'ended?': list(TEXT),
-      'presence?': list(ANYTHING),
-    }),
+    answer: object({ ...POLLED, position: TEXT }),
+  },
+  subscribeByBody: {
+    method: 'POST',
+    path: '/v1/subscribe',
+    summary: 'read up to 128 channels as a stream, each from its own position',
+    query: ['moves'],
+    body: object({ channels: CHANNELS }),
+    answer: STREAM,
+  },
+  pollByBody: {
+    method: 'POST',
+    path: '/v1/poll',
+    summary: 'wait for messages of up to 128 channels, each from its own position',
+    body: object({ channels: CHANNELS, 'waitMs?': COUNT }),
+    answer: object({ ...POLLED, positions: list(object({ channel: TEXT, position: TEXT })) }),
   },
   history: {
     method: 'GET',

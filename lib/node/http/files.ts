@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { OptionError } from '../../config/options.js';
 import { HalodError } from '../../wire/errors.js';
+import type { Target } from './request.js';
 
 interface StaticFile {
   readonly type: string;
@@ -19,17 +20,36 @@ interface StaticFile {
   readonly gzipped?: Buffer;
 }
 
+/** Other files are not served, because a directory may also hold sources, keys or backups. */
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
+  '.htm': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
+  '.mjs': 'text/javascript; charset=utf-8',
+  '.wasm': 'application/wasm',
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
   '.png': 'image/png',
+  '.jpg': 'image/jpeg',
+  '.jpeg': 'image/jpeg',
+  '.gif': 'image/gif',
+  '.webp': 'image/webp',
+  '.avif': 'image/avif',
   '.ico': 'image/x-icon',
   '.json': 'application/json; charset=utf-8',
   '.txt': 'text/plain; charset=utf-8',
+  '.xml': 'application/xml',
+  '.pdf': 'application/pdf',
   '.webmanifest': 'application/manifest+json',
   '.woff2': 'font/woff2',
+  '.woff': 'font/woff',
+  '.ttf': 'font/ttf',
+  '.otf': 'font/otf',
+  '.mp3': 'audio/mpeg',
+  '.ogg': 'audio/ogg',
+  '.wav': 'audio/wav',
+  '.mp4': 'video/mp4',
+  '.webm': 'video/webm',
 };
 
 const FILES_MAX = 2_000;
@@ -38,6 +58,7 @@ const FILE_BYTES_MAX = 16 * 1024 * 1024;
 /** Pages may connect to other nodes, but may not load files from elsewhere, run inline scripts or be framed. */
 const POLICY = [
   "default-src 'self'",
+  "script-src 'self' 'wasm-unsafe-eval'",
   'connect-src * ws: wss:',
   "img-src 'self' data:",
   "style-src 'self' 'unsafe-inline'",
@@ -70,16 +91,16 @@ export class StaticFiles {
   }
 
   /** Sends the file. If there is none, sends nothing and resolves with false. */
-  async send(path: string, ifNoneMatch: string | undefined, response: ServerResponse): Promise<boolean> {
+  async send({ path, search }: Target, response: ServerResponse): Promise<boolean> {
     this.#files ??= this.#load();
     const files = await this.#files;
-    const file = files.get(path) ?? files.get(`${path.replace(/\/$/, '')}/index.html`);
+    const name = nameOf(path);
+    const file = files.get(name) ?? (name.endsWith('/') ? files.get(`${name}index.html`) : undefined);
     if (file === undefined) {
+      // links in a directory's page need the slash; the location is relative, because the node may be below a path
+      if (files.has(`${name}/index.html`)) return redirect(response, `./${path.split('/').at(-1)}/${search}`);
       // if the app has no start page, `/` leads to the console
-      if (path !== '/' || !files.has('/console')) return false;
-      response.writeHead(302, { location: '/console', 'content-length': 0 });
-      response.end();
-      return true;
+      return path === '/' && files.has('/console') && redirect(response, '/console');
     }
     response.setHeader('etag', file.etag);
     response.setHeader('cache-control', 'no-cache');
@@ -89,7 +110,7 @@ export class StaticFiles {
     if (file.gzipped) {
       response.setHeader('access-control-allow-origin', '*').setHeader('vary', 'accept-encoding');
     }
-    if (ifNoneMatch === file.etag) {
+    if (namesTag(response.req.headers['if-none-match'], file.etag)) {
       response.writeHead(304);
       response.end();
       return true;
@@ -120,6 +141,29 @@ export class StaticFiles {
   }
 }
 
+/** The key of the file at this path; one that no file has if the path is not valid. macOS stores accents as separate characters. */
+function nameOf(path: string): string {
+  try {
+    return decodeURIComponent(path).normalize();
+  } catch {
+    return '?';
+  }
+}
+
+function redirect(response: ServerResponse, location: string): true {
+  response.writeHead(302, { location, 'content-length': 0 }).end();
+  return true;
+}
+
+/** `If-None-Match` is a list, and a proxy that compresses a file marks its tag as weak, with `W/`. */
+function namesTag(header: string | undefined, etag: string): boolean {
+  return header !== undefined && (header === '*' || header.includes(etag.replace('W/', '')));
+}
+
+function digestOf(content: string | Buffer): string {
+  return createHash('sha256').update(content).digest('base64url');
+}
+
 /** The script defines the variable `halod`, which is global only if it is not loaded as a module. */
 async function addClientScripts(files: Map<string, StaticFile>): Promise<void> {
   // the file is missing if the node itself is part of a bundle
@@ -127,7 +171,7 @@ async function addClientScripts(files: Map<string, StaticFile>): Promise<void> {
   if (script === undefined) return;
   const exports = 'export const { connect, publisher, slotOf, ERRORS, HalodError } = halod;\n';
   for (const [path, text] of Object.entries({ '/v1/client.js': script, '/v1/client.mjs': script + exports })) {
-    const etag = `W/"${createHash('sha256').update(text).digest('base64url')}"`;
+    const etag = `W/"${digestOf(text)}"`;
     files.set(path, { type: TYPES['.js']!, bytes: Buffer.from(text), etag, gzipped: gzipSync(text) });
   }
 }
@@ -147,17 +191,19 @@ async function addDirectory(files: Map<string, StaticFile>, directory: string, p
   }
   const root = (await realpath(directory)) + sep;
   for (const name of names) {
-    const type = TYPES[extname(name)];
+    const type = TYPES[extname(name).toLowerCase()];
     // hidden files are not meant for browsers
     if (type === undefined || name.split(sep).some((part) => part.startsWith('.'))) continue;
     // a symbolic link may lead out of the directory, or be broken
     const file = await realpath(join(directory, name)).catch(() => '');
     if (!file.startsWith(root)) continue;
-    const { size, mtimeMs } = await stat(file);
-    if (size > FILE_BYTES_MAX || files.size >= FILES_MAX)
-      throw new HalodError('internal', `${file} is too large, or there are more than ${FILES_MAX} files`);
+    const found = await stat(file);
+    // one large file must not keep the others from being served
+    if (!found.isFile() || found.size > FILE_BYTES_MAX) continue;
+    if (files.size >= FILES_MAX) throw new HalodError('internal', `${directory} has more than ${FILES_MAX} files`);
     const bytes = await readFile(file);
-    const etag = `"${size.toString(36)}-${Math.floor(mtimeMs).toString(36)}"`;
-    files.set(`${prefix}/${name.split(sep).join('/')}`, { type, bytes, etag });
+    // from the content, because the time of a file differs between nodes, and is the same in all builds of an image
+    const etag = `"${digestOf(bytes)}"`;
+    files.set(`${prefix}/${name.split(sep).join('/')}`.normalize(), { type, bytes, etag });
   }
 }

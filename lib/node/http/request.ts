@@ -5,7 +5,9 @@ import type { IncomingMessage } from 'node:http';
 import { decodeText } from '../../config/text.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
+import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
+import { hasMoreValues } from '../../wire/json-scan.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel } from '../../wire/names.js';
 import type { Credentials } from '../auth/authenticator.js';
@@ -72,7 +74,7 @@ export function channelsFrom(query: URLSearchParams): string[] {
   const channels = [...new Set(query.getAll('channel'))];
   if (channels.length > LIMITS.channelsPerStream) {
     // not `too-many`, which means that the same request may succeed later
-    throw new HalodError('bad-request', `at most ${LIMITS.channelsPerStream} channels in one stream`);
+    throw new HalodError('bad-request', `at most ${LIMITS.channelsPerStream} channels in a URL; send more with POST`);
   }
   return channels.map(validChannel);
 }
@@ -178,6 +180,19 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
       reject(new HalodError('bad-request', 'the connection was closed before the whole body had arrived')),
     );
   });
+}
+
+/** @throws HalodError `bad-json`, `bad-request`, `too-large` */
+export function parseObject(body: string): Record<string, unknown> {
+  if (hasMoreValues(body, LIMITS.jsonValuesMax)) throw new HalodError('too-large', 'the body holds too many values');
+  let value: unknown;
+  try {
+    value = JSON.parse(body);
+  } catch {
+    throw plainError('bad-json');
+  }
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
+  throw new HalodError('bad-request', 'the body must be a JSON object');
 }
 
 /**

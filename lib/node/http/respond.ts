@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERRORS, HalodError } from '../../wire/errors.js';
+import { refuseWithEvent } from './event-source.js';
 
 const STATUS_TEXT: Readonly<Record<number, string>> = {
   400: 'Bad Request',
@@ -25,6 +26,7 @@ export function sendJson(response: ServerResponse, status: number, json: string)
 export function sendError(response: ServerResponse, error: HalodError): void {
   // an answer that has begun can only be aborted
   if (response.headersSent) return void response.destroy();
+  if (refuseWithEvent(response, error)) return;
   // `order` means that an earlier message is missing, which the client can send without waiting
   if (error.retry && error.code !== 'order') response.setHeader('retry-after', '1');
   if (error.status === 401) response.setHeader('www-authenticate', 'Bearer');
@@ -67,11 +69,10 @@ export function rawError(error: HalodError, ...headers: string[]): string {
   ].join('\r\n');
 }
 
-/** Call it only for an allowed origin. It does not allow browsers to send cookies. */
-export function allowOrigin(request: IncomingMessage, response: ServerResponse): void {
-  const { origin } = request.headers;
-  if (origin === undefined) return;
+/** Call it only for an allowed origin. */
+export function allowOrigin(response: ServerResponse, origin: string, allowsCookies: boolean): void {
   response.setHeader('access-control-allow-origin', origin);
+  if (allowsCookies) response.setHeader('access-control-allow-credentials', 'true');
   response.setHeader('vary', 'Origin');
 }
 

@@ -19,6 +19,7 @@ import { jsonOf } from '../transports/frames.js';
 import { sendBackup } from './backup.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
+import { describeNode, describeUser } from './hello.js';
 import { Metrics } from './metrics.js';
 import { openApiOf } from './openapi.js';
 import { publish } from './publish.js';
@@ -36,7 +37,8 @@ import {
 } from './request.js';
 import { allowOrigin, connectionLimitError, sendError, sendJson, sendPreflight } from './respond.js';
 import { disconnect, kick, type RevocationCall, refresh, revoke } from './revocation-calls.js';
-import { longPoll, subscribe } from './subscribe.js';
+import { longPoll, type Reader, subscribe } from './subscribe.js';
+import { parseSubscriptions } from './subscriptions.js';
 
 const SOCKET_PATHS: ReadonlySet<string> = new Set(['/v1/ws', PEER_PATH]);
 
@@ -80,6 +82,8 @@ export class Router {
       publish: (call) => this.#publish(call),
       subscribe: (call) => this.#subscribe(call),
       poll: (call) => this.#poll(call),
+      subscribeByBody: (call) => this.#subscribe(call),
+      pollByBody: (call) => this.#poll(call),
       history: (call) => this.#history(call),
       deleteHistory: remove,
       deleteMessage: remove,
@@ -148,9 +152,11 @@ export class Router {
   }
 
   async #route(request: IncomingMessage, response: ServerResponse, isAdmitted: boolean): Promise<void> {
+    const { origins } = this.#context;
+    origins.check(request);
+    const { origin } = request.headers;
+    if (origin !== undefined) allowOrigin(response, origin, origins.allowsCookies(request));
     if (!isAdmitted) throw connectionLimitError();
-    this.#context.origins.check(request);
-    allowOrigin(request, response);
     if (request.method === 'OPTIONS') return sendPreflight(request, response);
     const target = readTarget(request.url ?? '/');
     if (SOCKET_PATHS.has(target.path)) throw new HalodError('bad-request', `${target.path} is for WebSockets`);
@@ -184,7 +190,7 @@ export class Router {
 
   async #sendFile(request: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
     const isRead = request.method === 'GET' || request.method === 'HEAD';
-    if (isRead && (await this.files.send(target.path, request.headers['if-none-match'], response))) return;
+    if (isRead && (await this.files.send(target, response))) return;
     throw new HalodError('not-found', `there is nothing at ${target.path.slice(0, 200)}`);
   }
 
@@ -230,19 +236,39 @@ export class Router {
   async #subscribe(call: Call): Promise<void> {
     // a stream cannot answer a HEAD request
     if (call.request.method === 'HEAD') {
-      call.response.setHeader('allow', 'GET');
-      throw new HalodError('method-not-allowed', `${call.target.path} takes GET`);
+      call.response.setHeader('allow', 'GET, POST');
+      throw new HalodError('method-not-allowed', `${call.target.path} takes GET, POST`);
     }
-    const access = await this.#admit(call);
-    await this.#context.gate.ask(access, 'subscribe', channelsFrom(call.target.query));
-    subscribe(call.request, call.response, call.target, access, this.#context);
+    if (call.target.query.has('hello')) return this.#hello(call);
+    subscribe(await this.#admitReader(call), this.#context);
   }
 
   async #poll(call: Call): Promise<void> {
-    const access = await this.#admit(call);
-    await this.#context.gate.ask(access, 'subscribe', channelsFrom(call.target.query));
-    const json = await longPoll(call.request, call.response, call.target, access, this.#context);
+    if (call.target.query.has('hello')) return this.#hello(call);
+    const json = await longPoll(await this.#admitReader(call), this.#context);
     if (json !== null) this.#answer(call, () => json);
+  }
+
+  async #hello(call: Call): Promise<void> {
+    const question = call.target.query.get('hello');
+    if (question === 'node') return describeNode(call.response, this.#context);
+    if (question !== 'user') throw new HalodError('bad-request', 'hello must be node or user');
+    const access = await this.#admit(call);
+    this.#answer(call, () => describeUser(call.request, access, this.#context));
+  }
+
+  /** Reads which channels a stream or poll is for, and asks the app about them. @throws HalodError */
+  async #admitReader(call: Call): Promise<Reader> {
+    const { request, response, target } = call;
+    const hasBody = request.method === 'POST';
+    const access = await this.#admit(call, hasBody ? announcedBytes(request) : 0);
+    const body = hasBody ? parseSubscriptions(await readBody(request, call.quotas)) : undefined;
+    const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
+    // it counts as the number of requests that these channels would take without a body
+    for (const quota of call.quotas)
+      quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
+    await this.#context.gate.ask(access, 'subscribe', channels);
+    return { request, response, target, access, channels, body };
   }
 
   async #history(call: Call): Promise<void> {

@@ -16,37 +16,48 @@ import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import { poll } from '../transports/poll.js';
 import { StreamConnection } from '../transports/stream.js';
-import { afterFrom, channelsFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
+import { isEventSource } from './event-source.js';
+import { afterFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
+import type { Subscriptions } from './subscriptions.js';
 
 /** How long a poll waits for a message. */
 const WAIT_DEFAULT_S = 25;
 const WAIT_MAX_S = 60;
 
+/** A request for a stream or a poll, from a caller who is known. */
+export interface Reader {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly target: Target;
+  readonly access: Access;
+  /** The channels that it names, in its order. */
+  readonly channels: readonly string[];
+  /** Only with POST. */
+  readonly body: Subscriptions | undefined;
+}
+
 interface ReadRequest {
   readonly positions: StreamPositions;
   /** What the client sent: a word such as `now`, or the position that `positions` was read from. */
   readonly after: After;
+  /** With POST: what the client sent for each channel. */
+  readonly starts?: ReadonlyMap<string, After>;
   /** The client's position belongs to other channels, so it gets a gap and starts with new messages. */
   readonly hasMismatchedPosition: boolean;
   readonly presence: ReadonlyMap<string, PresenceRequest>;
 }
 
 /** @throws HalodError */
-export function subscribe(
-  request: IncomingMessage,
-  response: ServerResponse,
-  target: Target,
-  access: Access,
-  context: NodeContext,
-): void {
+export function subscribe(reader: Reader, context: NodeContext): void {
+  const { request, response, target, access } = reader;
   const framing = framingFor(request.headers.accept);
   const lastEventId = request.headers['last-event-id'];
   // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
   const after = (typeof lastEventId === 'string' && lastEventId) || (afterFrom(target.query) ?? 'now');
-  const reading = parseReadRequest(target, access, after, context);
+  const reading = parseReadRequest(reader, after, context);
   checkServing(context);
   checkNotDraining(context);
-  if (redirect(request, response, target, access, reading, context)) return;
+  if (redirect(reader, context)) return;
   const allowance = admit(response, access, 'connection', context);
   // if the client understands the message `move`, this node may move it later
   const movable = isSet(target.query, 'moves');
@@ -54,19 +65,15 @@ export function subscribe(
 }
 
 /** Resolves with the body of the answer; null if the client was redirected. @throws HalodError */
-export async function longPoll(
-  request: IncomingMessage,
-  response: ServerResponse,
-  target: Target,
-  access: Access,
-  context: NodeContext,
-): Promise<string | null> {
-  const wantedMs = (wholeNumber(target.query, 'wait', WAIT_MAX_S) ?? WAIT_DEFAULT_S) * 1_000;
+export async function longPoll(reader: Reader, context: NodeContext): Promise<string | null> {
+  const { request, response, target, access, body } = reader;
+  const wantedMs = body?.waitMs ?? (wholeNumber(target.query, 'wait', WAIT_MAX_S) ?? WAIT_DEFAULT_S) * 1_000;
   // a poll ends when its token expires, and the next one needs a new token
-  const waitMs = Math.min(wantedMs, Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now()));
-  const reading = parseReadRequest(target, access, afterFrom(target.query) ?? 'now', context);
+  const validMs = Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
+  const waitMs = Math.min(wantedMs, WAIT_MAX_S * 1_000, validMs);
+  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
   checkServing(context);
-  if (redirect(request, response, target, access, reading, context)) return null;
+  if (redirect(reader, context)) return null;
   const allowance = admit(response, access, 'poll', context);
   const closed = new AbortController();
   response.on('close', () => {
@@ -74,7 +81,8 @@ export async function longPoll(
     closed.abort();
   });
   const { address } = allowance;
-  return poll({ access, address, waitMs, ...reading }, context, closed.signal);
+  const directUrlOf = context.directUrls?.for(request);
+  return poll({ access, address, waitMs, directUrlOf, ...reading }, context, closed.signal);
 }
 
 /** Counts the reader towards the limits of its address and user. @throws HalodError `too-many` */
@@ -89,8 +97,9 @@ function admit(response: ServerResponse, access: Access, kind: 'connection' | 'p
   return allowance;
 }
 
-function parseReadRequest(target: Target, access: Access, after: After, { core }: NodeContext): ReadRequest {
-  const channels = channelsFrom(target.query);
+function parseReadRequest(reader: Reader, after: After, { core }: NodeContext): ReadRequest {
+  const { target, access, body } = reader;
+  const channels = [...reader.channels];
   if (access.user !== '') channels.push(`@${access.user}`);
   if (channels.length === 0) throw new HalodError('bad-channel', 'a channel, a user or a token is missing');
   for (const channel of channels) {
@@ -99,6 +108,10 @@ function parseReadRequest(target: Target, access: Access, after: After, { core }
     }
   }
   const positions = new StreamPositions(channels);
+  if (body !== undefined) {
+    for (const [channel, start] of body.starts) if (!isStartWord(start)) positions.set(channel, start);
+    return { positions, after: 'now', starts: body.starts, hasMismatchedPosition: false, presence: body.presence };
+  }
   const presence = readPresenceQuery(target.query.get('presence'), channels);
   if (after === 'start') positions.startFromOldest();
   if (isStartWord(after) || positions.resume(after))
@@ -130,23 +143,14 @@ export function checkServing(context: NodeContext): void {
 }
 
 /**
- * Redirects to the owner of the user's own channel or, for an anonymous reader, of the first channel in the URL. Returns false
+ * Redirects to the owner of the user's own channel or, for an anonymous reader, of the first channel that it names. Returns false
  * if this node should serve the reader, for example with `relay=1`.
  */
-function redirect(
-  request: IncomingMessage,
-  response: ServerResponse,
-  target: Target,
-  access: Access,
-  reading: ReadRequest,
-  context: NodeContext,
-): boolean {
+function redirect(reader: Reader, context: NodeContext): boolean {
+  const { request, response, target, access, channels } = reader;
   if (context.options.relay || isSet(target.query, 'relay')) return false;
-  const first = target.query.get('channel') ?? reading.positions.channels[0]!;
-  const home = context.core.homeOf(access.user === '' ? first : `@${access.user}`);
-  if (home.self) return false;
-  // a redirect moves the credentials into the URL, where an API key must not be, so serve the app here
-  if (context.authenticator.requiresTokens && access.grants.isApp) return false;
+  const home = context.core.homeOf(access.user === '' ? channels[0]! : `@${access.user}`);
+  if (home.self || isEventSource(request) || losesCredentials(reader, context)) return false;
   context.stats.clientsRedirected++;
   response.writeHead(307, {
     location: home.url.replace(/\/+$/, '') + target.path + searchWithToken(request, target, context),
@@ -155,6 +159,14 @@ function redirect(
   });
   response.end();
   return true;
+}
+
+/** Whether the other node would not know the reader. Only a token that nodes require is moved into the URL of a redirect. */
+function losesCredentials({ request: { headers }, access }: Reader, { authenticator, gate }: NodeContext): boolean {
+  // a page of another origin must not send cookies after a redirect, even if it has none yet
+  if (gate.authenticates) return (headers.authorization ?? headers.cookie ?? headers.origin) !== undefined;
+  // otherwise a reader without the API key may read the same
+  return access.grants.isApp === true && (authenticator.requiresTokens || gate.authorizes);
 }
 
 /**

@@ -1,23 +1,13 @@
 /** Connects a long-poll of the core to timers and the HTTP response. */
-import { LongPoll } from '../../core/session/long-poll.js';
-import type { StreamPositions } from '../../core/session/stream-positions.js';
-import type { After, PresenceRequest } from '../../wire/client.js';
+import { LongPoll, type LongPollRequest } from '../../core/session/long-poll.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { jsonOf } from './frames.js';
 import type { Pingable } from './pinger.js';
 
-export interface HttpPollRequest {
+export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
   readonly access: Access;
-  readonly address: string;
-  readonly positions: StreamPositions;
-  /** `now`, `start`, `last-50`, or the position in `positions`. */
-  readonly after: After;
-  /** The client's position belongs to other channels, so messages may be missing. */
-  readonly hasMismatchedPosition: boolean;
-  readonly waitMs: number;
-  readonly presence: ReadonlyMap<string, PresenceRequest>;
 }
 
 /** Resolves with the body of the answer. Stays pending if the client has already disconnected. @throws HalodError */

@@ -12,6 +12,7 @@ import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js
 import type { Entry } from '../../wire/entry.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
+import { SSE_HEADERS, SSE_START } from '../http/event-source.js';
 import { endWithTimeout } from '../http/respond.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
@@ -24,6 +25,8 @@ export interface StreamRequest {
   readonly positions: StreamPositions;
   /** `now`, `start`, `last-50`, or the position that `positions` was resumed from. */
   readonly after: After;
+  /** With POST: what the client sent for each channel. It keeps their positions itself, so the stream has none. */
+  readonly starts?: ReadonlyMap<string, After>;
   /** The client's position belongs to other channels, so messages may be missing. */
   readonly hasMismatchedPosition: boolean;
   /** The client follows `move` events to other nodes. */
@@ -33,12 +36,11 @@ export interface StreamRequest {
 }
 
 const HEADERS = {
-  sse: { 'content-type': 'text/event-stream; charset=utf-8', 'cache-control': 'no-store', 'x-accel-buffering': 'no' },
+  sse: SSE_HEADERS,
   ndjson: { 'content-type': 'application/x-ndjson', 'cache-control': 'no-store', 'x-accel-buffering': 'no' },
 } as const;
 
 const HEARTBEAT = { sse: Buffer.from(':\n\n'), ndjson: Buffer.from('\n') } as const;
-const SSE_START = Buffer.from('retry: 1000\n\n');
 
 /** `error` is renamed, because EventSource has its own event of that name. */
 const SSE_EVENTS: Partial<Record<ServerMessage['type'], string>> = { error: 'refused' };
@@ -47,8 +49,9 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   readonly #response: ServerResponse;
   readonly #framing: 'sse' | 'ndjson';
   readonly #positions: StreamPositions;
-  /** With one channel, an entry's position is also the stream's, so all readers share the encoded bytes. */
-  readonly #hasOneChannel: boolean;
+  readonly #hasPosition: boolean;
+  /** If the stream has one channel or no position, an entry needs only its own, so all readers share the encoded bytes. */
+  readonly #sharesFrames: boolean;
   /** The last entry, if it is not in `#positions` yet. It is added when another message needs the position. */
   #lastEntry: Entry | null = null;
   readonly #hasMismatchedPosition: boolean;
@@ -59,7 +62,8 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     this.#response = response;
     this.#framing = request.framing;
     this.#positions = request.positions;
-    this.#hasOneChannel = request.positions.channels.length === 1;
+    this.#hasPosition = request.starts === undefined;
+    this.#sharesFrames = request.positions.channels.length === 1 || !this.#hasPosition;
     this.#hasMismatchedPosition = request.hasMismatchedPosition;
     context.stats.streams++;
     response.useChunkedEncodingByDefault = false;
@@ -79,7 +83,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
     this.context.stats.deliveries++;
     try {
-      if (this.#hasOneChannel) {
+      if (this.#sharesFrames) {
         this.#lastEntry = entry;
         return this.push(frameOf(entry, this.#framing));
       }
@@ -203,7 +207,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     const { user, grants, firstConnectedAt, info } = request.access;
     const address = this.allowance?.address ?? '';
     const startOf = (channel: string): After => {
-      if (isStartWord(request.after)) return request.after;
+      if (isStartWord(request.after)) return request.starts?.get(channel) ?? request.after;
       return this.#positions.positionOf(channel) ?? 'now';
     };
     this.session = context.core.openSession(
@@ -248,10 +252,9 @@ export class StreamConnection extends ClientConnection implements SessionSink {
 
   #pushJson(event: string, json: string): void {
     if (this.#framing === 'ndjson')
-      return this.push(streamFrame(`${this.#hasOneChannel ? json : this.#withStreamPosition(json)}\n`));
-    this.push(
-      streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, this.#positions.toString(), json)),
-    );
+      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`));
+    const id = this.#hasPosition ? this.#positions.toString() : '';
+    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)));
   }
 
   /** Adds the whole stream's position, because NDJSON has no separate id. */

@@ -1,0 +1,36 @@
+/**
+ * What a client asks before it reads over HTTP. The questions use the path of the stream or poll itself, because a
+ * proxy may pass on no other.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerMessage } from '../../wire/client.js';
+import type { Access } from '../auth/authenticator.js';
+import type { NodeContext } from '../node-context.js';
+import { sendJson } from './respond.js';
+import { checkNotDraining, checkServing } from './subscribe.js';
+
+/** `hello=node`: says whether the page should send its cookies. A browser discards the answer if it does so unasked. */
+export function describeNode(response: ServerResponse, { gate }: NodeContext): void {
+  const cookies = gate.authenticates && response.hasHeader('access-control-allow-credentials');
+  // lets a page of another origin see whether it uses HTTP/2, and so need not save connections
+  response.setHeader('timing-allow-origin', '*');
+  sendJson(response, 200, JSON.stringify({ cookies }));
+}
+
+/** `hello=user`: who the client is, and where it should go if this node dies. @throws HalodError */
+export function describeUser(request: IncomingMessage, access: Access, context: NodeContext): string {
+  checkServing(context);
+  checkNotDraining(context);
+  // these remain if the node admits no session at the moment
+  let fallbacks = { next: [] as readonly string[], spreadMs: 0 };
+  const send = (message: ServerMessage): void => {
+    if (message.type === 'connected') fallbacks = { next: message.next, spreadMs: message.spreadMs };
+  };
+  const { user, grants, firstConnectedAt } = access;
+  const directUrlOf = context.directUrls?.for(request);
+  // without a user, the session reads no channel
+  const session = { user: '', grants, firstConnectedAt, relay: true, movable: false, hidden: true, directUrlOf };
+  context.core.openSession({ send, entry() {}, close() {} }, session, context.now()).onClosed(context.now());
+  context.requestFlush();
+  return JSON.stringify({ user, ...fallbacks });
+}

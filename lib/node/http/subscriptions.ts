@@ -1,0 +1,43 @@
+/** The body of a stream or poll that is requested with POST, because its channels and positions do not fit into a URL. */
+import { parseAfter } from '../../wire/after.js';
+import type { After, PresenceRequest } from '../../wire/client.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkChannel } from '../../wire/names.js';
+import { checkForTypos } from '../../wire/nearest.js';
+import { readPresenceRequest } from '../../wire/presence-request.js';
+import { parseObject } from './request.js';
+
+export interface Subscriptions {
+  /** Where to start in each channel. */
+  readonly starts: ReadonlyMap<string, After>;
+  readonly presence: ReadonlyMap<string, PresenceRequest>;
+  /** How long a poll waits. */
+  readonly waitMs: number | undefined;
+}
+
+/** @throws HalodError */
+export function parseSubscriptions(body: string): Subscriptions {
+  const { channels, waitMs } = parseObject(body);
+  // one more for the user's own channel
+  if (!Array.isArray(channels) || channels.length > LIMITS.channelsPerSession + 1) {
+    throw new HalodError('bad-request', `channels must be a list of at most ${LIMITS.channelsPerSession} objects`);
+  }
+  if (waitMs !== undefined && !(Number.isSafeInteger(waitMs) && (waitMs as number) >= 0)) {
+    throw new HalodError('bad-request', 'waitMs must be a whole number');
+  }
+  const starts = new Map<string, After>();
+  const presence = new Map<string, PresenceRequest>();
+  for (const item of channels) {
+    const { channel, after = 'now', presence: wanted } = (item ?? {}) as Record<string, unknown>;
+    if (typeof channel !== 'string') throw new HalodError('bad-channel', 'each item of channels needs a field channel');
+    checkChannel(channel);
+    checkForTypos('field', Object.keys(item), ['channel', 'after', 'presence']);
+    if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
+    parseAfter(after);
+    starts.set(channel, after);
+    const request = readPresenceRequest(wanted);
+    if (request !== undefined) presence.set(channel, request);
+  }
+  return { starts, presence, waitMs: waitMs as number | undefined };
+}
