@@ -79,12 +79,18 @@ test('a node that refuses each new token does not make the client ask for one af
   t.is(s.problems.length, 1);
 });
 
-test('an address that has no node closes a new client, but not one that has been connected', (t) => {
-  const [fresh, old] = [new ScriptedClient().start(), new ScriptedClient().start()];
-  old.lose(old.accept());
-  advanceToAttempt(old);
-  for (const s of [fresh, old]) s.lose(s.newestConnection, 4404);
-  t.deepEqual([fresh.core.state.state, old.core.state.state], ['closed', 'connecting']);
+test('a publish that is being tried again when its connection breaks is sent on the next one', (t) => {
+  const s = new ScriptedClient().start();
+  const first = s.accept();
+  s.publish('room', '1');
+  s.flush();
+  const { ref } = s.takeSent(first, 'publish')[0]!;
+  s.receive(first, { type: 'error', ref, error: { code: 'unavailable', message: '', retry: true } });
+  s.advance(CLIENT_LIMITS.retryBaseMs);
+  t.is(s.takeSent(first, 'publish').length, 1);
+  s.lose(first);
+  advanceToAttempt(s);
+  t.is(s.takeSent(s.accept(), 'publish').length, 1);
 });
 
 /** A connected client that has read message `a` of `room`, a moment later. */

@@ -20,7 +20,7 @@ async function mount(t: ExecutionContext, server: Server, options: CreateNodeOpt
   return node;
 }
 
-for (const transport of ['websocket', 'sse'] as const) {
+for (const transport of ['websocket', 'sse', 'poll'] as const) {
   for (const drain of [false, true]) {
     test(`over ${transport}, a client that knows one server goes to the other if it ${drain ? 'leaves' : 'dies'}`, async (t) => {
       const first = await mount(t, appServer(t).listen(0, '127.0.0.1'));
@@ -38,12 +38,32 @@ for (const transport of ['websocket', 'sse'] as const) {
       await second.publish('room', 'after');
       await until(() => got.length === 2);
       t.deepEqual(got, ['before', 'after']);
-      t.like(client.state, { state: 'connected', node: second.id });
+      t.like(client.state, { state: 'connected', url: second.url });
+      // a poll does not name its node
+      if (transport !== 'poll') t.like(client.state, { node: second.id });
       // a stream is never moved, but reconnects
       if (drain && transport === 'websocket') t.false(states.includes('connecting'), 'it moves without a break');
     });
   }
 }
+
+test('a polling client learns of a server that has started after it', async (t) => {
+  const first = await mount(t, appServer(t).listen(0, '127.0.0.1'));
+  const client = connect(first.url, { transports: ['poll'] });
+  t.teardown(() => client.close());
+  const got: unknown[] = [];
+  client.subscribe('room', { after: 'start' }).on('message', ({ data }) => got.push(data));
+  await client.ready();
+  const second = await mount(t, appServer(t).listen(0, '127.0.0.1'), { seeds: [first.url] });
+  await until(() => first.core.cluster().nodes.every(({ state }) => state === 'alive'));
+  // the first message may answer a poll that began earlier
+  for (const n of [1, 2, 3]) {
+    if (n === 3) await first.close({ drain: false });
+    await second.publish('room', n);
+    await until(() => got.length === n);
+  }
+  t.deepEqual(got, [1, 2, 3]);
+});
 
 test('only a client that has reached a server under its own address is given URLs that it can use', (t) => {
   const urlsFor = (headers: IncomingMessage['headers'], usesCookies = false): string[] | undefined => {

@@ -24,9 +24,6 @@ export interface ConnectionManagerHooks {
   unansweredSince(c: Connection): number | undefined;
 }
 
-/** What the transports over HTTP make of the status 404. */
-const CLOSED_NOT_FOUND = 4404;
-
 /** Begins at `at`, and must have succeeded by `deadlineAt`. */
 interface PlannedMove {
   readonly reason: string;
@@ -57,7 +54,6 @@ export class ConnectionManager {
   #refusals = 0;
   /** How many attempts to open a socket have timed out since the network was last fast. */
   #timeouts = 0;
-  #hasConnected = false;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, hooks: ConnectionManagerHooks) {
     this.#options = options;
@@ -120,7 +116,6 @@ export class ConnectionManager {
     c.deadlineAt = NEVER;
     this.#tokenTries = 0;
     this.#refusals = 0;
-    this.#hasConnected = true;
     this.#nodeSelector.setFallbacks(m.next);
     this.#nodeSelector.allow(c.url);
     this.#hooks.onReady(c, m.user);
@@ -189,8 +184,7 @@ export class ConnectionManager {
     if (c === undefined) return;
     const readyMs = c.phase === 'ready' ? now - c.readyAt : undefined;
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY) this.#nodeSelector.avoid(c.url, now);
-    // an app that restarts answers with 404 until it has created its node
-    const reaction = this.#hasConnected && code === CLOSED_NOT_FOUND ? 'later' : reactionToClose(code);
+    const reaction = reactionToClose(code);
     if (c === this.next) {
       this.next = null;
       this.#hooks.onLost(c);

@@ -4,7 +4,6 @@
  */
 
 import type { ClientMessage, PresenceRequest, ServerMessage } from '../../wire/client.js';
-import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
 
 export type TransportName = 'websocket' | 'sse' | 'poll';
 
@@ -40,9 +39,3 @@ export type OpenTransport = (url: string, events: TransportEvents, context: Tran
 
 /** Rejects with a HalodError if the transport can never work on this platform. */
 export type LoadTransport = () => Promise<OpenTransport>;
-
-/** The close code for an HTTP status, such as 4401 for 401. After a 5xx the client tries again, as if the node were draining. */
-export function closeCodeOf(status: number): number {
-  if (status >= 500) return CLOSE.draining;
-  return status >= 400 ? 4_000 + status : CLOSED_ABNORMALLY;
-}

@@ -1,0 +1,315 @@
+/**
+ * Reads all channels of a client with one request at a time: a stream of server-sent events, or one long-poll after another.
+ * After a change, a new request continues from the channels' positions, and the client's core drops what arrives twice.
+ */
+import { isStartWord } from '../../wire/after.js';
+import type { After, ServerMessage } from '../../wire/client.js';
+import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
+import { formatStreamPosition } from '../../wire/position.js';
+import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { refusalOf } from './http-refusal.js';
+import { decodeAllData, decodeFrame } from './json.js';
+import { messagesOf, type PollAnswer, positionAt } from './poll-answer.js';
+import { SseParser } from './sse-events.js';
+import { Tabs } from './tabs.js';
+import type { TransportContext } from './transport.js';
+
+export type UrlQuery = readonly (readonly [string, unknown])[];
+
+/** What the reader needs from its transport. */
+export interface ReaderHost {
+  /** The user's own channel `@user`, which every stream and poll includes. */
+  readonly ownChannel: string | undefined;
+  readonly helloUrl: string;
+  urlFor(path: string, query: UrlQuery): string;
+  /** With a body, it is a POST. */
+  request(url: string, body?: string, signal?: AbortSignal, accept?: string): Promise<Response>;
+  /** A stream or poll was answered. */
+  onReading(response: Response): void;
+  deliver(message: ServerMessage): void;
+  fail(code: number, reason: string): void;
+}
+
+/** Each `subscribe` makes a new one, so that requests from before it deliver nothing to it. */
+interface Wanted {
+  /** Where the subscription starts, or the position after the last poll. */
+  after: After;
+  /** The core has received `subscribed`. */
+  isActive?: boolean;
+  /** A stream has delivered it last, so only the core knows its position. */
+  isStreamed?: boolean;
+}
+
+type Batch = readonly (readonly [string, Wanted])[];
+
+/** How long the node holds a poll while there are no messages. */
+const POLL_WAIT_MS = 25_000;
+/** The same if the channels take several polls, which may occupy all connections of a browser. */
+const SHARED_WAIT_MS = 1_000;
+/** A client that may not keep a request open polls this briefly, and then pauses. It stays in presence, which allows 2 s. */
+const BRIEF_WAIT_MS = 150;
+const PAUSE_MS = 600;
+/** If the first bytes of a stream take longer, a proxy may be holding them back, so the client polls instead. */
+const FIRST_BYTES_MS = 5_000;
+/** The node sends something every 25 s. */
+const SILENCE_MAX_MS = 60_000;
+/** Half of what nginx accepts. */
+const URL_CHARS_MAX = 4_000;
+/** Nodes of earlier releases refuse to read with POST, and so may a proxy. It is tried again after this time. */
+const POST_RETRY_MS = 60_000;
+
+export class HttpReader {
+  readonly #host: ReaderHost;
+  readonly #context: TransportContext;
+  readonly #wanted = new Map<string, Wanted>();
+  #usesStreams: boolean;
+  #tabs: Tabs | undefined;
+  /** Aborted by each change of what the request must contain. */
+  #round = new AbortController();
+  /** Two while one replaces the other. */
+  readonly #streams = new Set<AbortController>();
+  #postsAgainAt = 0;
+  #heardAt = 0;
+  #isClosed = false;
+
+  constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
+    this.#host = host;
+    this.#context = context;
+    this.#usesStreams = usesStreams;
+  }
+
+  get isSilent(): boolean {
+    return this.#wanted.size > 0 && performance.now() - this.#heardAt > SILENCE_MAX_MS;
+  }
+
+  isUnanswered(channel: string): boolean {
+    return this.#wanted.has(channel) && !this.#wanted.get(channel)!.isActive;
+  }
+
+  subscribe(channel: string, after: After): void {
+    if (this.#wanted.size === 0) this.#heardAt = performance.now();
+    this.#wanted.set(channel, { after });
+    this.restart();
+    if (this.#tabs !== undefined) return;
+    this.#tabs = new Tabs(this.#host.helloUrl, () => this.restart());
+    // later, so that the subscriptions of this turn share the first request
+    queueMicrotask(() => this.#run().catch((error: Error) => this.#host.fail(CLOSED_ABNORMALLY, error.message)));
+  }
+
+  unsubscribe(channel: string): void {
+    if (this.#wanted.delete(channel)) this.restart();
+  }
+
+  /** Sends a new request, because the token or a presence state has changed. */
+  restart(): void {
+    this.#round.abort();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#wanted.clear();
+    this.#tabs?.close();
+    this.#closeStreams();
+    this.restart();
+  }
+
+  async #run(): Promise<void> {
+    for (let wasInterrupted = false; !this.#isClosed; ) {
+      this.#round = new AbortController();
+      const { signal } = this.#round;
+      const all = [...this.#wanted];
+      const batches = this.#split(all);
+      const { mayHold } = this.#tabs!;
+      if (all.length === 0) {
+        this.#closeStreams();
+        await pause(signal);
+      } else if (this.#usesStreams && mayHold && batches.length === 1) {
+        await this.#stream(all, signal);
+      } else if (all.some(([, wanted]) => !wanted.isActive)) {
+        // only an answer makes a subscription active, so these polls do not wait
+        await Promise.all(batches.map((batch) => this.#poll(batch, 0)));
+      } else {
+        this.#closeStreams();
+        // changes do not interrupt a brief poll, so that messages arrive however often there is one
+        const isBrief: boolean = wasInterrupted || !mayHold;
+        const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : POLL_WAIT_MS;
+        const polls = Promise.all(batches.map((batch) => this.#poll(batch, waitMs, isBrief ? undefined : signal)));
+        const counts = await polls.catch((error) => (signal.aborted && !isBrief ? [] : Promise.reject(error)));
+        wasInterrupted = signal.aborted;
+        if (!mayHold && !counts.some(Boolean)) await pause(signal, PAUSE_MS);
+      }
+    }
+  }
+
+  #closeStreams(except?: AbortController): void {
+    for (const stream of this.#streams) if (stream !== except && this.#streams.delete(stream)) stream.abort();
+  }
+
+  /** Replaces the current stream as soon as the node has accepted the new one. Resolves when another request is needed. */
+  async #stream(batch: Batch, changed: AbortSignal): Promise<void> {
+    const stream = new AbortController();
+    this.#streams.add(stream);
+    const timer = setTimeout(() => {
+      this.#usesStreams = false;
+      this.#closeStreams();
+      this.restart();
+    }, FIRST_BYTES_MS);
+    const stopTimer = (): void => clearTimeout(timer);
+    const onError = (error: Error): undefined => {
+      stopTimer();
+      if (!stream.signal.aborted) this.#host.fail(CLOSED_ABNORMALLY, error.message);
+    };
+    const response = await this.#request(batch, undefined, stream.signal).catch(onError);
+    if (response === undefined) return;
+    if (!response.ok) {
+      stopTimer();
+      return this.#onRefusal(batch, response);
+    }
+    this.#closeStreams(stream);
+    this.#readStream(response, new Map(batch), stopTimer).catch(onError);
+    await pause(changed);
+  }
+
+  async #readStream(response: Response, asked: ReadonlyMap<string, Wanted>, onBytes: () => void): Promise<never> {
+    const parser = new SseParser();
+    for (const reader = response.body!.getReader(); ; ) {
+      const { done, value } = await reader.read();
+      if (done) throw new Error('the stream has ended');
+      onBytes();
+      this.#heardAt = performance.now();
+      for (const { event, data } of parser.push(value)) {
+        const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
+        if (event === 'connected') this.#host.onReading(response);
+        if (event === 'close') this.#host.fail(frame.code, frame.reason);
+        else this.#deliver(event === '' ? ({ ...frame, type: 'message' } as ServerMessage) : frame, asked, true);
+      }
+    }
+  }
+
+  /** Resolves with the number of messages. */
+  async #poll(batch: Batch, waitMs: number, signal?: AbortSignal): Promise<number> {
+    const starts = new Map(batch.map(([channel]) => [channel, this.#afterOf(channel)]));
+    const response = await this.#request(batch, waitMs, signal);
+    if (!response.ok) return this.#onRefusal(batch, response).then(() => 0);
+    const answer = this.#context.parseJson(await response.text()) as PollAnswer;
+    this.#heardAt = performance.now();
+    this.#host.onReading(response);
+    const asked = new Map(batch);
+    for (const message of messagesOf(answer, starts, this.#withOwnChannel(batch))) this.#deliver(message, asked, false);
+    return answer.messages.length;
+  }
+
+  #deliver(message: ServerMessage, asked: ReadonlyMap<string, Wanted>, isStreamed: boolean): void {
+    const { channel } = message as { channel?: string };
+    if (channel !== undefined) {
+      const wanted = this.#wanted.get(channel);
+      if (wanted === undefined || wanted !== asked.get(channel)) return;
+      if (message.type === 'subscribed') {
+        // a later request may be the first to report the end of the channel
+        if (wanted.isActive && !message.ended) return;
+        wanted.isActive = true;
+      }
+      wanted.isStreamed = isStreamed && wanted.isActive === true;
+      if (message.type === 'position') wanted.after = message.position;
+      // the node has ended this subscription, so the next request must not include it
+      if (message.type === 'error') this.unsubscribe(channel);
+    }
+    this.#host.deliver(decodeAllData(message));
+  }
+
+  /** Asks for a stream or, with `waitMs`, for a poll. It uses POST only for what a URL cannot say. */
+  #request(batch: Batch, waitMs: number | undefined, signal?: AbortSignal): Promise<Response> {
+    // `moves`: this is halod's client, which can follow a redirect and come back
+    const [path, parameter, accept] =
+      waitMs === undefined
+        ? (['/v1/subscribe', ['moves', 1], 'text/event-stream'] as const)
+        : (['/v1/poll', ['wait', Math.floor(waitMs / 1_000)]] as const);
+    const channels = batch.map(([channel]) => ({
+      channel,
+      after: this.#afterOf(channel),
+      presence: this.#context.presenceOf(channel),
+    }));
+    const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
+    const url = this.#host.urlFor(path, [parameter, ...(isPost ? [] : this.#queryOf(batch))]);
+    return this.#host.request(url, isPost ? JSON.stringify({ channels, waitMs }) : undefined, signal, accept);
+  }
+
+  async #onRefusal(batch: Batch, response: Response): Promise<void> {
+    const { error, closeCode } = await refusalOf(response);
+    const [channel] = batch[0]!;
+    // an earlier release, or a proxy, may only refuse the method
+    if (this.#mayPost && (response.status === 405 || closeCode === CLOSED_ABNORMALLY)) {
+      this.#postsAgainAt = performance.now() + POST_RETRY_MS;
+      return;
+    }
+    const concernsChannel = closeCode === CLOSE.badFrame || closeCode === CLOSE.forbidden;
+    if (concernsChannel && batch.length > 1) {
+      // find out which channels are refused; if none is by itself, the pause keeps the requests from racing
+      for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);
+      await pause(this.#round.signal, PAUSE_MS);
+    } else if (concernsChannel && channel !== this.#host.ownChannel) {
+      this.#deliver({ type: 'error', channel, error }, new Map(batch), false);
+    } else this.#host.fail(closeCode, error.message);
+  }
+
+  get #mayPost(): boolean {
+    return performance.now() >= this.#postsAgainAt;
+  }
+
+  #afterOf(channel: string): After {
+    const { after = 'now', isStreamed } = this.#wanted.get(channel) ?? {};
+    return (isStreamed && this.#context.positionOf(channel)) || after;
+  }
+
+  /** A word such as `now`, or '' for a position. */
+  #wordOf(channel: string): string {
+    const after = this.#afterOf(channel);
+    return isStartWord(after) ? after : '';
+  }
+
+  /** A URL has only one `after`, and a limited length. */
+  #fitsUrl(batch: Batch): boolean {
+    return (
+      batch.length <= PUBLIC_LIMITS.channelsPerStream &&
+      new Set(batch.map(([channel]) => this.#wordOf(channel))).size === 1 &&
+      this.#host.urlFor('', this.#queryOf(batch)).length <= URL_CHARS_MAX
+    );
+  }
+
+  /** The channels for each request. */
+  #split(batch: Batch): Batch[] {
+    return this.#mayPost || batch.length < 2 || this.#fitsUrl(batch)
+      ? [batch]
+      : halves(batch).flatMap((half) => this.#split(half));
+  }
+
+  #queryOf(batch: Batch): UrlQuery {
+    const presence = batch.map(([channel]) => [channel, this.#context.presenceOf(channel)]).filter(([, each]) => each);
+    const after =
+      this.#wordOf(batch[0]![0]) ||
+      formatStreamPosition(this.#withOwnChannel(batch), (channel) => positionAt(this.#afterOf(channel)));
+    return [
+      ...batch.map(([channel]) => ['channel', channel === this.#host.ownChannel ? undefined : channel] as const),
+      ['presence', presence.length === 0 ? undefined : JSON.stringify(Object.fromEntries(presence))],
+      ['after', after],
+    ];
+  }
+
+  #withOwnChannel(batch: Batch): string[] {
+    const channels = batch.map(([channel]) => channel);
+    return [...new Set([...channels, this.#host.ownChannel ?? channels[0]!])];
+  }
+}
+
+function halves(batch: Batch): Batch[] {
+  return [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)];
+}
+
+/** Resolves when the signal is aborted, or after `ms`. */
+function pause(signal: AbortSignal, ms?: number): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) return resolve();
+    const timer = ms === undefined ? undefined : setTimeout(resolve, ms);
+    signal.addEventListener('abort', () => resolve(clearTimeout(timer)));
+  });
+}

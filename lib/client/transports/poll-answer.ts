@@ -1,0 +1,56 @@
+/** Translates the answer of a long-poll into the messages that a WebSocket would have delivered. */
+import { isStartWord } from '../../wire/after.js';
+import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/client.js';
+import {
+  EMPTY_POSITION,
+  formatPosition,
+  type Position,
+  parsePosition,
+  parseStreamPosition,
+} from '../../wire/position.js';
+
+export interface PollAnswer {
+  readonly messages: readonly WireMessage[];
+  /** After GET, the position of all channels together; after POST, `positions` instead. */
+  readonly position: string;
+  readonly positions?: readonly { readonly channel: string; readonly position: string }[];
+  readonly presence?: readonly ServerMessage[];
+  readonly gaps?: readonly { readonly channel: string; readonly reason: GapReason }[];
+  /** Channels that have ended, if the client already has all their messages. */
+  readonly ended?: readonly string[];
+  readonly next?: readonly string[];
+  readonly spreadMs: number;
+}
+
+export function positionAt(after: After): Position {
+  return isStartWord(after) ? EMPTY_POSITION : parsePosition(after);
+}
+
+/** `starts`: where the poll began in each channel. `channels` also has the user's own, which every answer includes. */
+export function* messagesOf(
+  answer: PollAnswer,
+  starts: ReadonlyMap<string, After>,
+  channels: readonly string[],
+): Generator<ServerMessage> {
+  const { messages, gaps = [], next, spreadMs } = answer;
+  const positions = answer.positions
+    ? new Map(answer.positions.map(({ channel, position }) => [channel, parsePosition(position)]))
+    : parseStreamPosition(answer.position, channels);
+  if (positions === undefined) throw new Error('the answer belongs to other channels');
+  for (const [channel, after] of starts) {
+    // the position before the channel's messages; if it has none, that of the answer, but for `start` the beginning
+    const isCurrent = after !== 'start' && !messages.some((message) => message.channel === channel);
+    const position = formatPosition(isCurrent ? positions.get(channel)! : positionAt(after));
+    const recovered = !gaps.some((gap) => gap.channel === channel);
+    yield { type: 'subscribed', channel, position, recovered, ended: answer.ended?.includes(channel) ?? false };
+  }
+  for (const { channel, reason } of gaps) {
+    // the gap comes before this answer's messages, so it has the position from before the request, without lost logs
+    const remaining = [...positionAt(starts.get(channel) ?? 'now')].filter(([log]) => positions.get(channel)?.has(log));
+    yield { type: 'gap', channel, reason, position: formatPosition(new Map(remaining)) };
+  }
+  for (const message of messages) yield { type: 'message', ...message };
+  yield* answer.presence ?? [];
+  for (const [channel, position] of positions) yield { type: 'position', channel, position: formatPosition(position) };
+  if (next) yield { type: 'next', next, spreadMs };
+}

@@ -1,0 +1,73 @@
+/**
+ * Over HTTP/1.1 a browser has six connections to a host, for all tabs together. So the clients in the tabs of a site agree on
+ * which of them may keep a request open: the visible ones first, then those that were seen last. A tab that crashes keeps its
+ * place, which only makes others poll.
+ */
+
+/** The other three connections remain for pages, publishes and short polls. */
+const HOLDERS_MAX = 3;
+const EVENTS = ['visibilitychange', 'pagehide', 'pageshow', 'freeze', 'resume'];
+
+export class Tabs {
+  /** Whether this client may keep a request open. */
+  mayHold = true;
+  readonly #id = Math.random();
+  /** The highest ranks may hold. It is 0 for a client that is gone or frozen. */
+  #rank = 0;
+  /** The ranks of the other clients, by their ids. */
+  readonly #ranks = new Map<number, number>();
+  #isAway = false;
+  #channel: BroadcastChannel | undefined;
+  readonly #onChange: () => void;
+
+  /** `askedUrl` was fetched before, so the browser knows its version of HTTP. */
+  constructor(askedUrl: string, onChange: () => void) {
+    this.#onChange = onChange;
+    try {
+      // servers have a BroadcastChannel too, but no origin
+      if (!globalThis.origin) return;
+      const requests = performance.getEntriesByName(askedUrl) as PerformanceResourceTiming[];
+      if (requests.some(({ nextHopProtocol }) => /^h[23]/.test(nextHopProtocol))) return;
+      this.#channel = new BroadcastChannel('halod');
+    } catch {
+      // this platform cannot reach other tabs
+      return;
+    }
+    this.#channel.onmessage = ({ data: [id, rank] }: MessageEvent<[number, number]>) => {
+      if (rank > 0 && !this.#ranks.has(id)) this.#announce(this.#rank);
+      if (rank > 0) this.#ranks.set(id, rank);
+      else this.#ranks.delete(id);
+      this.#decide();
+    };
+    // in the capture phase, the window also gets the events of the document
+    for (const type of EVENTS) globalThis.addEventListener?.(type, this.#onEvent, true);
+    this.#onEvent({ type: '' });
+  }
+
+  close(): void {
+    if (this.#channel === undefined) return;
+    for (const type of EVENTS) globalThis.removeEventListener?.(type, this.#onEvent, true);
+    this.#announce(0);
+    this.#channel.close();
+    this.#channel = undefined;
+  }
+
+  readonly #onEvent = ({ type }: { type: string }): void => {
+    if (type !== 'visibilitychange') this.#isAway = type === 'pagehide' || type === 'freeze';
+    this.#announce(this.#isAway ? 0 : (Date.now() + this.#id) / (globalThis.document?.hidden ? 2 : 1));
+    this.#decide();
+  };
+
+  #announce(rank: number): void {
+    this.#rank = rank;
+    this.#channel!.postMessage([this.#id, rank]);
+  }
+
+  #decide(): void {
+    const mayHold =
+      this.#rank > 0 && [...this.#ranks.values()].filter((rank) => rank > this.#rank).length < HOLDERS_MAX;
+    if (mayHold === this.mayHold) return;
+    this.mayHold = mayHold;
+    this.#onChange();
+  }
+}
