@@ -7,6 +7,7 @@ import { devNull } from 'node:os';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
 import { findProgram, testsThatNeed } from '../needs.js';
+import { CLIENT_PATHS, PRIVATE_PATHS } from './proxies.js';
 
 const HELM = findProgram('helm');
 const testWithHelm = testsThatNeed(HELM, 'install helm');
@@ -70,6 +71,22 @@ testWithHelm('without a cluster, the chart leaves the number of pods to the auto
       /^ *replicas:/m,
     );
 });
+
+testWithHelm(
+  'the ingress passes on what clients need and nothing private, unbuffered and for long enough',
+  async (t) => {
+    const ingress = await render('--set', 'existingSecret=mine,ingress.enabled=true', '-s', 'templates/ingress.yaml');
+    const rules = [...ingress.matchAll(/- path: (\S+)\s+pathType: (\w+)/g)];
+    const passes = (path: string): boolean => rules.some(([, rule]) => `${path}/`.startsWith(`${rule}/`));
+    t.deepEqual([...CLIENT_PATHS, ...PRIVATE_PATHS].filter(passes), CLIENT_PATHS);
+    // ingress-nginx refuses a dot in a path of the other types
+    for (const [, path, type] of rules) if (path!.includes('.')) t.is(type, 'ImplementationSpecific');
+    t.regex(ingress, /proxy-buffering: "off"/);
+    t.regex(ingress, /proxy-next-upstream: .*http_503/);
+    // the longest poll takes 65 s
+    t.true(Number(/proxy-read-timeout: "(\d+)"/.exec(ingress)![1]) > 65);
+  },
+);
 
 testWithHelm('a first installation creates secrets, even in a namespace that does not exist yet', async (t) => {
   const cluster = await clusterWith(t, { '/api/v1/namespaces/default': { kind: 'Namespace', apiVersion: 'v1' } });

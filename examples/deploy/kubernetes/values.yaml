@@ -35,7 +35,8 @@ ingress:
   tlsSecret: halod-tls          # created by cert-manager if its annotation below is set
   annotations:
     nginx.ingress.kubernetes.io/proxy-buffering: 'off'
-    nginx.ingress.kubernetes.io/proxy-read-timeout: '60'
+    nginx.ingress.kubernetes.io/proxy-read-timeout: '75'
+    nginx.ingress.kubernetes.io/proxy-next-upstream: error timeout http_503
     # cert-manager.io/cluster-issuer: letsencrypt
 
 # Runs as many nodes as the cluster needs by its own estimate (`wanted` in /v1/cluster, `halod_nodes_wanted` in /metrics).

@@ -13,9 +13,15 @@ spec:
       http:
         # Clients and apps need these paths. The others are for nodes and operators.
         paths:
-          {{- range list "ws" "subscribe" "poll" "publish" "history" "presence" }}
+          {{- range list "ws" "subscribe" "poll" "publish" "history" "presence" "user" }}
           - path: /v1/{{ . }}
             pathType: Prefix
+            backend: {service: {name: {{ $.Release.Name }}, port: {name: http}}}
+          {{- end }}
+          # ingress-nginx refuses a dot in a path of the other types
+          {{- range list "/v1/client.js" "/v1/client.mjs" "/livez" }}
+          - path: {{ . }}
+            pathType: ImplementationSpecific
             backend: {service: {name: {{ $.Release.Name }}, port: {name: http}}}
           {{- end }}
 {{- end }}
