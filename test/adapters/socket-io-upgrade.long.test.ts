@@ -1,13 +1,13 @@
 /** During an upgrade, a Socket.IO server with the adapter of the last release works with one that has today's. */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { testWithLastRelease } from '../compat/last-release.js';
+import { testWithHistory } from '../compat/history.js';
 import { buildRelease, LAST_RELEASE } from '../compat/releases.js';
 import { startNode, until } from '../node/running.js';
 import { client, MODES, resume, serve, untilCounts } from './socket-io-servers.js';
 
 for (const [mode, options] of MODES) {
-  testWithLastRelease(`an old and a new server exchange events, requests and clients, ${mode}`, async (t) => {
+  testWithHistory(`an old and a new server exchange events, requests and clients, ${mode}`, async (t) => {
     const folder = await buildRelease(LAST_RELEASE);
     const load = (path: string) => import(pathToFileURL(join(folder, 'dist/lib', path)).href);
     const [{ createNode }, { createAdapter }] = await Promise.all(

@@ -12,7 +12,7 @@ import { VERSION } from '../../lib/node/version.js';
 import { SeededRandom } from '../../lib/sim/world-random.js';
 import { call, post } from '../node/running.js';
 import { openTestbed, PATIENCE_MS } from '../process/started.js';
-import { testWithLastRelease } from './last-release.js';
+import { testWithHistory } from './history.js';
 import { buildRelease, LAST_RELEASE } from './releases.js';
 import { readChannel } from './stored.js';
 
@@ -137,61 +137,53 @@ async function assertNothingWentWrong(t: ExecutionContext, testbed: TortureTestb
 
 const { commit, version } = LAST_RELEASE;
 
-testWithLastRelease(
-  `nothing is lost, repeated or out of order in a rolling upgrade from ${commit}, or back`,
-  async (t) => {
-    const release = await buildRelease(LAST_RELEASE);
-    const oldLibrary: Library = await import(pathToFileURL(join(release, 'dist/lib/client/index.js')).href);
-    const libraries = [oldLibrary, currentLibrary];
-    const testbed = await openTestbed(t, { nodes: 0, network: 'loopback', onDisk: true, options: OPTIONS });
-    const { cluster } = testbed;
-    for (const name of NAMES) await cluster.start(name, [], release);
-    await cluster.untilAgreed(PATIENCE_MS);
-    await startLoad(t, testbed);
-    const staying = libraries.map(
-      ({ connect }, i) => new Watcher(t, connect(cluster.urls, { user: `u${i}` }), 'lobby'),
-    );
-    await untilAcked(testbed);
+testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade from ${commit}, or back`, async (t) => {
+  const release = await buildRelease(LAST_RELEASE);
+  const oldLibrary: Library = await import(pathToFileURL(join(release, 'dist/lib/client/index.js')).href);
+  const libraries = [oldLibrary, currentLibrary];
+  const testbed = await openTestbed(t, { nodes: 0, network: 'loopback', onDisk: true, options: OPTIONS });
+  const { cluster } = testbed;
+  for (const name of NAMES) await cluster.start(name, [], release);
+  await cluster.untilAgreed(PATIENCE_MS);
+  await startLoad(t, testbed);
+  const staying = libraries.map(({ connect }, i) => new Watcher(t, connect(cluster.urls, { user: `u${i}` }), 'lobby'));
+  await untilAcked(testbed);
 
-    const versions = new Map(NAMES.map((name) => [name, version]));
-    const [ended, kept]: [string[], string[]] = [[], []];
-    // at the end one node goes back, as after an upgrade that someone regrets
-    for (const [step, name] of [...NAMES, 'n1'].entries()) {
-      const isBack = step === NAMES.length;
-      testbed.recordFault('drain', name);
-      const drained = cluster.drain(name);
-      // the old client publishes while the node leaves, and the new one while it joins
-      const ids = ['a', 'b'].map((letter) => `${letter}${step}`);
-      await Promise.all([drained, staying[0]!.client.publish('lobby', step, { id: ids[0]! })]);
-      await Promise.all([
-        restart(cluster, name, isBack ? release : undefined),
-        staying[1]!.client.publish('lobby', step, { id: ids[1]! }),
-      ]);
-      kept.push(ids[0]!, ids[1]!);
-      const { nodes } = await cluster.untilAgreed(PATIENCE_MS);
-      versions.set(name, isBack ? version : VERSION);
-      for (const node of cluster.live) t.is(nodes.find(({ id }) => id === node.id)!.version, versions.get(node.name)!);
-      const channels = await Promise.all(cluster.live.map((owner) => channelOwnedBy(owner, `step${step}`)));
-      await Promise.all([
-        untilAcked(testbed),
-        ...channels.map((channel) => useChannel(t, cluster, libraries, channel)),
-      ]);
-      ended.push(...channels);
-      await assertEnded(t, cluster, ended);
-      await untilAll(staying, 'those who stay are present', ({ present }) => present === staying.length);
-      for (const node of cluster.live) await assertNoAlarm(t, node);
-      t.log(`step ${step}: ${[...versions.values()].join(', ')}`);
-    }
-    await assertNothingWentWrong(t, testbed);
-    for (const { seen } of staying) t.deepEqual(seen, kept);
-
-    // the disks have it all too
-    const readRooms = () => Promise.all(ROOMS.map(async (room) => (await idsIn(cluster.live[0]!, room)).join()));
-    const before = await readRooms();
-    await Promise.all(cluster.live.map((node) => node.kill()));
-    await Promise.all(NAMES.map((name) => restart(cluster, name)));
-    await cluster.untilAgreed(PATIENCE_MS);
-    t.deepEqual(await readRooms(), before);
+  const versions = new Map(NAMES.map((name) => [name, version]));
+  const [ended, kept]: [string[], string[]] = [[], []];
+  // at the end one node goes back, as after an upgrade that someone regrets
+  for (const [step, name] of [...NAMES, 'n1'].entries()) {
+    const isBack = step === NAMES.length;
+    testbed.recordFault('drain', name);
+    const drained = cluster.drain(name);
+    // the old client publishes while the node leaves, and the new one while it joins
+    const ids = ['a', 'b'].map((letter) => `${letter}${step}`);
+    await Promise.all([drained, staying[0]!.client.publish('lobby', step, { id: ids[0]! })]);
+    await Promise.all([
+      restart(cluster, name, isBack ? release : undefined),
+      staying[1]!.client.publish('lobby', step, { id: ids[1]! }),
+    ]);
+    kept.push(ids[0]!, ids[1]!);
+    const { nodes } = await cluster.untilAgreed(PATIENCE_MS);
+    versions.set(name, isBack ? version : VERSION);
+    for (const node of cluster.live) t.is(nodes.find(({ id }) => id === node.id)!.version, versions.get(node.name)!);
+    const channels = await Promise.all(cluster.live.map((owner) => channelOwnedBy(owner, `step${step}`)));
+    await Promise.all([untilAcked(testbed), ...channels.map((channel) => useChannel(t, cluster, libraries, channel))]);
+    ended.push(...channels);
     await assertEnded(t, cluster, ended);
-  },
-);
+    await untilAll(staying, 'those who stay are present', ({ present }) => present === staying.length);
+    for (const node of cluster.live) await assertNoAlarm(t, node);
+    t.log(`step ${step}: ${[...versions.values()].join(', ')}`);
+  }
+  await assertNothingWentWrong(t, testbed);
+  for (const { seen } of staying) t.deepEqual(seen, kept);
+
+  // the disks have it all too
+  const readRooms = () => Promise.all(ROOMS.map(async (room) => (await idsIn(cluster.live[0]!, room)).join()));
+  const before = await readRooms();
+  await Promise.all(cluster.live.map((node) => node.kill()));
+  await Promise.all(NAMES.map((name) => restart(cluster, name)));
+  await cluster.untilAgreed(PATIENCE_MS);
+  t.deepEqual(await readRooms(), before);
+  await assertEnded(t, cluster, ended);
+});

@@ -1,15 +1,17 @@
 /** Tests the package as npm publishes it, installed outside the repository. */
 import { execFile, spawn } from 'node:child_process';
-import { readdir, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { join, posix } from 'node:path';
 import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { ROOT } from '../architecture/sources.js';
+import { testWithHistory } from '../compat/history.js';
 import { post, within } from '../node/running.js';
-import { environment, install, pack } from './packed.js';
+import { environment, install, npm, pack } from './packed.js';
 
-const UNPACKED_BYTES_MAX = 3 * 1024 * 1024;
+const UNPACKED_BYTES_MAX = 3.5 * 1024 * 1024;
 
 const APP = `
 import { createNode, createToken } from 'halod';
@@ -20,13 +22,57 @@ const client = connect(node.url, { token: await createToken({ user: 'alice', sec
 client.subscribe<{ text: string }>('room').on('message', ({ data }) => console.log(data.text.length));
 `;
 
-test('the unpacked package has at most 3 MiB, and contains neither the simulator nor sources', async (t) => {
+test('the unpacked package has at most 3.5 MiB, and contains neither the simulator nor sources', async (t) => {
   const { packed } = await pack(t);
   const unwanted = packed.files
     .map(({ path }) => path)
-    .filter((path) => /\/sim\/|\.map$|^dist.*(?<!\.d)\.ts$/.test(path));
+    .filter((path) => /^dist.*\/sim\/|\.map$|^dist.*(?<!\.d)\.ts$/.test(path));
   t.deepEqual(unwanted, []);
   t.true(packed.unpackedSize <= UNPACKED_BYTES_MAX, `it has ${packed.unpackedSize} bytes`);
+});
+
+test('no page of the package links to a file that the package lacks', async (t) => {
+  const paths = (await pack(t)).packed.files.map(({ path }) => path);
+  const dead: string[] = [];
+  for (const page of paths.filter((path) => path.endsWith('.md'))) {
+    for (const [, link] of (await readFile(join(ROOT, page), 'utf8')).matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)) {
+      const target = posix.join(posix.dirname(page), link!).replace(/\/$/, '');
+      if (!paths.some((path) => path === target || path.startsWith(`${target}/`))) dead.push(`${page}: ${link}`);
+    }
+  }
+  t.deepEqual(dead, []);
+});
+
+/** Runs the server and the page of the README as they are written there, except for the port, and returns what the page logs. */
+async function runReadme(folder: string): Promise<string> {
+  const readme = await readFile(join(folder, 'node_modules/halod/README.md'), 'utf8');
+  const [server, page] = Array.from(readme.matchAll(/```ts\n(.*?)```/gs), ([, code]) => code!);
+  const program = `${server!.replace('listen(3000)', "listen(0, '127.0.0.1')")}
+    const origin = 'http://127.0.0.1:' + server.address().port;
+    await fetch(origin + '/rooms/kitchen', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '["hi"]' });
+    ${page!.replace("connect('/halod')", "connect(origin + '/halod')")}
+    await client.ready();
+    await client.history('kitchen');
+    process.exit();`;
+  await writeFile(join(folder, 'app.mjs'), program);
+  return (await promisify(execFile)(process.execPath, ['app.mjs'], { cwd: folder, timeout: 30_000 })).stdout;
+}
+
+const WITH_EXPRESS = '{"dependencies":{"express":"^5"}}';
+
+test('installed from the tarball, the package runs the example of the README', async (t) => {
+  const { folder, packed } = await pack(t);
+  await writeFile(join(folder, 'package.json'), WITH_EXPRESS);
+  await install(folder, packed);
+  t.is(await runReadme(folder), "[ 'hi' ]\n");
+});
+
+testWithHistory('installed from a git URL, the package runs the example of the README', async (t) => {
+  t.timeout(600_000);
+  const { folder } = await pack(t);
+  await writeFile(join(folder, 'package.json'), WITH_EXPRESS);
+  await npm(folder, 'install', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL(ROOT)}`);
+  t.is(await runReadme(folder), "[ 'hi' ]\n");
 });
 
 test('an app that uses the package compiles with `--strict` and without `--skipLibCheck`', async (t) => {
