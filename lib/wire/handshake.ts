@@ -125,15 +125,18 @@ export function encodeHello(hello: Hello): Uint8Array {
   return bytes;
 }
 
-/** The hello of release 0.1.0, whose listener says nothing before it has got one. */
-export function encodeFirstHello(hello: Hello): Uint8Array {
-  return joinBytes(new TextEncoder().encode('halod peer 1\n'), hello.nonce, hello.ephemeralKey);
+/** The magic of release 0.1.0, and a nonce by which later releases know that the sender only asks. */
+const PROBE = new TextEncoder().encode(`halod peer 1\n${'is this 0.1.0?'.padEnd(32)}`);
+
+/** A hello as in release 0.1.0, whose listener says nothing before it has got one. */
+export function encodeFirstHello(ephemeralKey: Uint8Array): Uint8Array {
+  return joinBytes(PROBE, ephemeralKey);
 }
 
 /** The refusal for a hello of another version of the handshake; null if the bytes are anything else. */
 export function refusalOfOtherHello(bytes: Uint8Array): Refusal | null {
   const version = ANY_MAGIC.exec(String.fromCharCode(...bytes.subarray(0, 16)))?.[1];
-  if (version === undefined || version === '2') return null;
+  if (version === undefined || version === '2' || PROBE.every((byte, i) => bytes[i] === byte)) return null;
   const text =
     version === '1'
       ? 'halod 0.1.0, which cannot work with this release; stop all nodes of 0.1.0 before you start the new ones'

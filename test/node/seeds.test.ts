@@ -8,7 +8,13 @@ import { connect } from '../../lib/client/index.js';
 import type { Node } from '../../lib/index.js';
 import { peerUrlOf } from '../../lib/node/links/addresses.js';
 import { withOptionNames } from '../../lib/node/warnings.js';
-import { compareSettings, isOtherRelease, refusalReason } from '../../lib/wire/handshake.js';
+import {
+  compareSettings,
+  encodeFirstHello,
+  isOtherRelease,
+  refusalOfOtherHello,
+  refusalReason,
+} from '../../lib/wire/handshake.js';
 import { balance } from './balancer.js';
 import { startNode, until } from './running.js';
 import { startWithoutWaiting, unusedPort } from './starting.js';
@@ -79,6 +85,11 @@ test('a node that 0.1.0 connects to says so', async (t) => {
   const socket = new WebSocket(peerUrlOf(node.url));
   socket.on('open', () => socket.send(helloOf(1)));
   t.regex(await warned(warnings, /runs halod 0\.1\.0/), /stop all nodes/);
+});
+
+test('a node does not take the question whether it runs 0.1.0 for a node of that release', (t) => {
+  t.is(refusalOfOtherHello(encodeFirstHello(new Uint8Array(32))), null);
+  t.not(refusalOfOtherHello(helloOf(1)), null);
 });
 
 test('releases without a common protocol are both named, within the length of a close reason', (t) => {

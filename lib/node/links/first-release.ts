@@ -2,7 +2,6 @@
  * Recognises a node of release 0.1.0. Its listener waits for the dialer's hello, and today's dialer waits for the listener's, so
  * both would only time out. The question goes over a second connection, because it would spoil the handshake with a slow node.
  */
-import { randomBytes } from 'node:crypto';
 import type { WebSocket } from 'ws';
 import { encodeFirstHello, refusalOfOtherHello } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -17,13 +16,12 @@ export function rejectIfFirstRelease(link: PeerLink, connect: () => WebSocket | 
   setTimeout(() => {
     const socket = link.hasSpoken ? null : connect();
     if (socket === null) return;
-    const hello = encodeFirstHello({ nonce: randomBytes(32), ephemeralKey: makeEphemeralKeys().publicKey });
+    const hello = encodeFirstHello(makeEphemeralKeys().publicKey);
     socket.on('error', () => undefined);
     socket.once('open', () => socket.send(hello));
     socket.once('message', (answer: Buffer) => {
       socket.terminate();
-      // some servers echo whatever they get
-      const refusal = answer.equals(hello) ? null : refusalOfOtherHello(answer);
+      const refusal = refusalOfOtherHello(answer);
       if (refusal !== null && !link.hasSpoken) link.reject(refusal);
     });
     setTimeout(() => socket.terminate(), LIMITS.handshakeMs).unref();
