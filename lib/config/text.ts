@@ -25,6 +25,11 @@ export function decodeText(bytes: Uint8Array): string {
   return [...decoder.push(bytes), decoder.end()].join('\n');
 }
 
+/** Leaves line endings as they are, and so is fast enough for the body of a request. @throws if the bytes are not valid */
+export function decodeWhole(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
+}
+
 /** Turns chunks of bytes into lines, without their endings. Its methods throw an Error that names the cause. */
 export class LineDecoder {
   #decoder: TextDecoder | null = null;

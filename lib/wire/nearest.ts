@@ -66,7 +66,18 @@ const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
 function isTypo(name: string, meant: string): boolean {
   if (Math.abs(name.length - meant.length) > 1 || COMMON_NAMES.includes(name)) return false;
   // every short name is near some other, such as `ts` near `as`, so there only the case may differ
-  return editDistance(name.toLowerCase(), meant.toLowerCase()) <= (meant.length < 4 ? 0 : 1);
+  const [a, b] = [name.toLowerCase(), meant.toLowerCase()];
+  return a === b || (meant.length >= 4 && isOneSlipAway(a, b));
+}
+
+/** Like an `editDistance` of 1, but in linear time, because a request may have tens of thousands of names. */
+function isOneSlipAway(a: string, b: string): boolean {
+  let i = 0;
+  while (i < a.length && a[i] === b[i]) i++;
+  const continues = (skipA: number, skipB: number): boolean => a.slice(i + skipA) === b.slice(i + skipB);
+  return (
+    continues(1, 1) || continues(1, 0) || continues(0, 1) || (a[i] === b[i + 1] && a[i + 1] === b[i] && continues(2, 2))
+  );
 }
 
 function unknownName(kind: string, name: string, known: readonly string[]): HalodError {

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
-import { decodeText } from '../../config/text.js';
+import { decodeWhole } from '../../config/text.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
@@ -165,7 +165,7 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
       const body = first === null ? Buffer.alloc(0) : more === null ? first : Buffer.concat([first, ...more]);
       try {
         // a body that was read from a file may begin with a byte order mark, or be UTF-16
-        resolve(body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeText(body));
+        resolve(body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeWhole(body));
       } catch {
         reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
       }
