@@ -210,7 +210,7 @@ export class PresenceObserver {
     }
     this.#toAnnounce.clear();
     this.#announceAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
-    for (const [node, message] of messages) this.#ports.send(node, message);
+    for (const [node, message] of messages) for (const part of inParts(message)) this.#ports.send(node, part);
     return messages;
   }
 
@@ -308,4 +308,18 @@ function inOrderOfEvents(observed: ObservedChannel, doubts: ReadonlyMap<string, 
   const users = [...doubts.values()].filter(({ user }) => user !== OCCUPANCY);
   if (!doubts.has(OCCUPANCY)) return users;
   return observed.isEmpty ? [...users, { user: OCCUPANCY }] : [{ user: OCCUPANCY }, ...users];
+}
+
+/** A message names about this many channels and subjects at most, so that it fits into a frame. */
+const FOLLOW_NAMES_MAX = 5_000;
+
+/** Splits the message between channels. */
+function* inParts({ channels, unconfirmed = [] }: Follow): Generator<Follow> {
+  const subjectsOf = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects.length]));
+  for (let from = 0, to = 0; from < channels.length; from = to) {
+    for (let names = 0; to < channels.length && names < FOLLOW_NAMES_MAX; to++)
+      names += 1 + (subjectsOf.get(channels[to]!) ?? 0);
+    const part = new Set(channels.slice(from, to));
+    yield { type: 'follow', channels: [...part], unconfirmed: unconfirmed.filter(({ channel }) => part.has(channel)) };
+  }
 }
