@@ -101,10 +101,16 @@ export class Revocations {
    */
   #keptMs(kind: RevocationKind, subject: string, before: number): number {
     if (kind === 'disconnect' || kind === 'refresh') return DISCONNECT_KEPT_MS;
-    const isCrowded = this.#tokenLifetimeMs >= YEAR_MS && this.#entries.size >= KEPT_LONG_MAX;
+    const isCrowded = this.#tokenLifetimeMs >= YEAR_MS && this.#keptLongCount() >= KEPT_LONG_MAX;
     if (!isCrowded || subject === OLD_TOKENS) return this.#tokenLifetimeMs;
     this.add({ kind: 'token', subject: OLD_TOKENS, before });
     return DAY_MS;
+  }
+
+  #keptLongCount(): number {
+    let count = 0;
+    for (const { kind } of this.#entries.values()) if (kind !== 'disconnect' && kind !== 'refresh') count++;
+    return count;
   }
 
   /** Whether the token may outlast a revocation that was kept for only a day. */

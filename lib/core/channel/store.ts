@@ -153,6 +153,7 @@ export class ChannelStore {
     const part = channel.partOf(log);
     const s = log.end + 1;
     const stamp = this.nextStamp(slot, now);
+    this.#freeIdsIfCleared(channel, stamp);
     const segment = this.entries.segmentWithRoom(roomFor(message));
     const start = segment.end;
     const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst: channel.isNew };
@@ -168,8 +169,7 @@ export class ChannelStore {
     const part = channel.partOf(log);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
-      // the missed entries may have cleared the channel; then a new message with the id of an older one is no duplicate
-      if (channel.takeUnseenRemovals()) this.deduplicator.freeIds(channel, entry.stamp - 1);
+      this.#freeIdsIfCleared(channel, entry.stamp);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       return channel;
@@ -184,6 +184,11 @@ export class ChannelStore {
   skipUnseen(channel: Channel, part: ChannelPart, s: number, now: number): void {
     channel.onUnseenRemovals();
     this.#skipTo(channel, part, s, now);
+  }
+
+  /** Entries that this node has missed may have cleared the channel. Then a new message with an older one's id is no duplicate. */
+  #freeIdsIfCleared(channel: Channel, newStamp: number): void {
+    if (channel.takeUnseenRemovals()) this.deduplicator.freeIds(channel, newStamp - 1);
   }
 
   #skipTo(channel: Channel, part: ChannelPart, s: number, now: number): void {
