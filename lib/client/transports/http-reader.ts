@@ -21,6 +21,7 @@ export interface ReaderHost {
   /** The user's own channel `@user`, which every stream and poll includes. */
   readonly ownChannel: string | undefined;
   readonly helloUrl: string;
+  readonly isClosed: boolean;
   urlFor(path: string, query: UrlQuery): string;
   /** With a body, it is a POST. */
   request(url: string, body?: string, signal?: AbortSignal, accept?: string): Promise<Response>;
@@ -35,7 +36,7 @@ interface Wanted {
   /** Where the subscription starts, or the position after the last poll. */
   after: After;
   /** The core has received `subscribed`. */
-  isActive?: boolean;
+  isActive: boolean;
   /** A stream has delivered it last, so only the core knows its position. */
   isStreamed?: boolean;
 }
@@ -70,7 +71,6 @@ export class HttpReader {
   readonly #streams = new Set<AbortController>();
   #postsAgainAt = 0;
   #heardAt = 0;
-  #isClosed = false;
 
   constructor(host: ReaderHost, context: TransportContext, usesStreams: boolean) {
     this.#host = host;
@@ -83,12 +83,12 @@ export class HttpReader {
   }
 
   isUnanswered(channel: string): boolean {
-    return this.#wanted.has(channel) && !this.#wanted.get(channel)!.isActive;
+    return this.#wanted.get(channel)?.isActive === false;
   }
 
   subscribe(channel: string, after: After): void {
     if (this.#wanted.size === 0) this.#heardAt = performance.now();
-    this.#wanted.set(channel, { after });
+    this.#wanted.set(channel, { after, isActive: false });
     this.restart();
     if (this.#tabs !== undefined) return;
     this.#tabs = new Tabs(this.#host.helloUrl, () => this.restart());
@@ -106,15 +106,13 @@ export class HttpReader {
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#wanted.clear();
     this.#tabs?.close();
     this.#closeStreams();
     this.restart();
   }
 
   async #run(): Promise<void> {
-    for (let wasInterrupted = false; !this.#isClosed; ) {
+    for (let wasInterrupted = false; !this.#host.isClosed; ) {
       this.#round = new AbortController();
       const { signal } = this.#round;
       const all = [...this.#wanted];
@@ -172,7 +170,8 @@ export class HttpReader {
 
   async #readStream(response: Response, asked: ReadonlyMap<string, Wanted>, onBytes: () => void): Promise<never> {
     const parser = new SseParser();
-    for (const reader = response.body!.getReader(); ; ) {
+    const reader = response.body!.getReader();
+    for (;;) {
       const { done, value } = await reader.read();
       if (done) throw new Error('the stream has ended');
       onBytes();
@@ -209,7 +208,7 @@ export class HttpReader {
         if (wanted.isActive && !message.ended) return;
         wanted.isActive = true;
       }
-      wanted.isStreamed = isStreamed && wanted.isActive === true;
+      wanted.isStreamed = isStreamed && wanted.isActive;
       if (message.type === 'position') wanted.after = message.position;
       // the node has ended this subscription, so the next request must not include it
       if (message.type === 'error') this.unsubscribe(channel);
@@ -305,11 +304,11 @@ function halves(batch: Batch): Batch[] {
   return [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)];
 }
 
-/** Resolves when the signal is aborted, or after `ms`. */
+/** Resolves when the signal is aborted, or after `ms`. Only the latest pause of a signal ends early. */
 function pause(signal: AbortSignal, ms?: number): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) return resolve();
     const timer = ms === undefined ? undefined : setTimeout(resolve, ms);
-    signal.addEventListener('abort', () => resolve(clearTimeout(timer)));
+    signal.onabort = () => resolve(clearTimeout(timer));
   });
 }

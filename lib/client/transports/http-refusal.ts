@@ -11,7 +11,7 @@ export interface HttpRefusal {
 export async function refusalOf(response: Response): Promise<HttpRefusal> {
   const { status } = response;
   const body = (await response.json().catch(() => null)) as { error?: ErrorBody } | null;
-  const isFromNode = typeof body?.error?.retry === 'boolean' && body.error.code in ERRORS;
+  const isFromNode = body?.error?.retry !== undefined && body.error.code in ERRORS;
   // a proxy may check tokens too, and will not accept the same body later
   const code = status === 401 ? 'unauthorized' : status === 413 ? 'too-large' : 'unavailable';
   return {

@@ -23,9 +23,9 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   readonly #path: string;
   /** URL of the node that serves this client; redirects change it. */
   #url: string;
-  #user = '';
+  #user: string | undefined;
   #token: string | undefined;
-  #relay = false;
+  #relay: boolean | undefined;
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
 
@@ -38,12 +38,12 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     this.#closeOnError(this.#start());
   }
 
-  get #isClosed(): boolean {
+  get isClosed(): boolean {
     return this.#requests.signal.aborted;
   }
 
   send(message: ClientMessage): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     switch (message.type) {
       case 'connect':
         return this.#closeOnError(this.#connect(message));
@@ -78,19 +78,19 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   fail(code: number, reason: string): void {
-    if (this.#isClosed) return;
+    if (this.isClosed) return;
     this.close();
     this.#events.onClose(code, reason);
   }
 
   deliver(message: ServerMessage): void {
-    if (!this.#isClosed) this.#events.onMessage(message);
+    if (!this.isClosed) this.#events.onMessage(message);
   }
 
   /** Further requests go directly to the node that has answered, which after a redirect is a different one. */
   onReading(response: Response): void {
-    this.#url = response.url.replace(/\/v1\/[a-z]+(?:\?.*)?$/s, '');
-    if (!this.#isClosed) this.#events.onWorking();
+    this.#url = response.url.replace(/\/v1\/\w+\?.*/, '');
+    if (!this.isClosed) this.#events.onWorking();
   }
 
   /** The URL of a request, with the parameters of all requests: user, token, relay and the client's age. */
@@ -98,7 +98,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     const search = new URLSearchParams({ age: String(this.#context.clientAgeMs()) });
     for (const [name, value] of query) if (value !== undefined) search.append(name, String(value));
     if (this.#token !== undefined) search.append('token', this.#token);
-    else if (this.#user !== '') search.append('user', this.#user);
+    else if (this.#user) search.append('user', this.#user);
     if (this.#relay) search.append('relay', '1');
     return `${this.#url}${path}?${search}`;
   }
@@ -107,11 +107,15 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   request(url: string, body?: string, signal = this.#requests.signal, accept = '*/*'): Promise<Response> {
     const { apiKey } = this.#context;
     const headers: Record<string, string> = { accept };
-    if (apiKey !== undefined) headers['authorization'] = `Bearer ${apiKey}`;
-    if (body !== undefined) headers['content-type'] = 'application/json';
-    const post = body === undefined ? {} : { method: 'POST', body };
-    const cookies: RequestInit = this.#sendsCookies ? { credentials: 'include' } : {};
-    return fetch(url, { cache: 'no-store', headers, signal, ...post, ...cookies });
+    if (apiKey) headers['authorization'] = `Bearer ${apiKey}`;
+    const init: RequestInit = { cache: 'no-store', headers, signal };
+    if (body !== undefined) {
+      headers['content-type'] = 'application/json';
+      init.method = 'POST';
+      init.body = body;
+    }
+    if (this.#sendsCookies) init.credentials = 'include';
+    return fetch(url, init);
   }
 
   /** Delivers a message that this transport has created itself, after `send` has returned. */
@@ -137,7 +141,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   /** Reports the connection as open once a node has answered. */
   async #start(): Promise<void> {
     this.#sendsCookies = await this.#greetNode();
-    if (!this.#isClosed) this.#events.onOpen();
+    if (!this.isClosed) this.#events.onOpen();
   }
 
   /** Resolves with whether the node wants cookies. Nodes of earlier releases refuse the question, which shows that they are there. */
@@ -153,8 +157,8 @@ export class HttpTransport implements TransportConnection, ReaderHost {
 
   async #connect(message: ClientMessageOf<'connect'>): Promise<void> {
     this.#token = message.token;
-    this.#relay = message.relay === true;
-    this.#user = message.user ?? '';
+    this.#relay = message.relay;
+    this.#user = message.user;
     // if a token or a cookie of the app names the user, only the node knows who it is
     let response = await this.request(this.urlFor(this.#path, [['hello', 'user']]));
     if (response.status === 400) response = await this.#askEarlierNode();
@@ -171,7 +175,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     // an SSE stream later sends a `connected` with the name of the node
     const pingMs = PUBLIC_LIMITS.clientPingMs;
     this.#deliverLater({ type: 'connected', node: '', url: this.#url, user, iteration: '', pingMs, next, spreadMs });
-    if (user === '' || this.#isClosed) return;
+    if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;
     this.#subscribe(this.ownChannel, message.after);
   }

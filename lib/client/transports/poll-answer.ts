@@ -32,7 +32,7 @@ export function* messagesOf(
   starts: ReadonlyMap<string, After>,
   channels: readonly string[],
 ): Generator<ServerMessage> {
-  const { messages, gaps = [], next, spreadMs } = answer;
+  const { messages, gaps = [], ended = [], presence = [], next, spreadMs } = answer;
   const positions = answer.positions
     ? new Map(answer.positions.map(({ channel, position }) => [channel, parsePosition(position)]))
     : parseStreamPosition(answer.position, channels);
@@ -42,7 +42,7 @@ export function* messagesOf(
     const isCurrent = after !== 'start' && !messages.some((message) => message.channel === channel);
     const position = formatPosition(isCurrent ? positions.get(channel)! : positionAt(after));
     const recovered = !gaps.some((gap) => gap.channel === channel);
-    yield { type: 'subscribed', channel, position, recovered, ended: answer.ended?.includes(channel) ?? false };
+    yield { type: 'subscribed', channel, position, recovered, ended: ended.includes(channel) };
   }
   for (const { channel, reason } of gaps) {
     // the gap comes before this answer's messages, so it has the position from before the request, without lost logs
@@ -50,7 +50,7 @@ export function* messagesOf(
     yield { type: 'gap', channel, reason, position: formatPosition(new Map(remaining)) };
   }
   for (const message of messages) yield { type: 'message', ...message };
-  yield* answer.presence ?? [];
+  yield* presence;
   for (const [channel, position] of positions) yield { type: 'position', channel, position: formatPosition(position) };
   if (next) yield { type: 'next', next, spreadMs };
 }

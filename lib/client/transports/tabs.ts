@@ -40,13 +40,13 @@ export class Tabs {
       this.#decide();
     };
     // in the capture phase, the window also gets the events of the document
-    for (const type of EVENTS) globalThis.addEventListener?.(type, this.#onEvent, true);
+    for (const type of EVENTS) addEventListener(type, this.#onEvent, true);
     this.#onEvent({ type: '' });
   }
 
   close(): void {
-    if (this.#channel === undefined) return;
-    for (const type of EVENTS) globalThis.removeEventListener?.(type, this.#onEvent, true);
+    if (!this.#channel) return;
+    for (const type of EVENTS) removeEventListener(type, this.#onEvent, true);
     this.#announce(0);
     this.#channel.close();
     this.#channel = undefined;
