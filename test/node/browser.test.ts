@@ -7,7 +7,7 @@ import { testWithChromium } from '../needs.js';
 import { post, startCluster, until } from './running.js';
 
 testWithChromium(
-  'a page of another origin is redirected to the owner of its channel, over EventSource and over WebSocket',
+  'a page of another origin is redirected to the owner of its channel over WebSocket, and served in place over EventSource',
   async (t) => {
     const nodes = await startCluster(t, 2);
     // a user whose channel the second node owns
@@ -43,8 +43,8 @@ testWithChromium(
     await page.evaluate(script);
     await until(() => got.includes('stream subscribed') && got.includes('socket subscribed'));
     t.true(got.includes('socket redirected'));
-    t.is(nodes[0]!.stats.connections, 0);
-    t.is(nodes[1]!.stats.connections, 2);
+    t.is(nodes[0]!.stats.connections, 1);
+    t.is(nodes[1]!.stats.connections, 1);
     await post(nodes[0]!, '/v1/publish', { channel: `@${user}`, data: 'hello' });
     await until(() => got.includes('stream hello') && got.includes('socket hello'));
   },
