@@ -124,3 +124,17 @@ test('if a proxy holds back streams, the client polls instead', async (t) => {
   await until(() => got.length > 0);
   t.deepEqual(got, ['hi']);
 });
+
+test('a client that polls goes on as an anonymous reader once its login has ended', async (t) => {
+  let user: string | null = 'ann';
+  const { node, client } = await behindProxy(t, 'poll', { authenticate: () => (user === null ? null : { user }) });
+  const news = read(client, 'news');
+  await client.ready();
+  user = null;
+  // the next request names its channels, among them that of the former user
+  const sport = read(client, 'sport', { last: 1 });
+  await sport.isAnswered;
+  for (const channel of ['news', 'sport']) await node.publish(channel, 1);
+  await until(() => news.got.length > 0 && sport.got.length > 0);
+  t.deepEqual([news.got, sport.got], [[1], [1]]);
+});

@@ -52,10 +52,10 @@ test('a page loads less than 20 kB for the client, and less than 6 kB more if We
   t.true(later < 6_000);
 });
 
-test('the client with all its transports, bundled into one file, is smaller than 23 kB', async (t) => {
+test('the client with all its transports, bundled into one file, is smaller than 24 kB', async (t) => {
   const { first } = await sizesOf(CLIENT, false);
   t.log(`${first} bytes`);
-  t.true(first < 23_000);
+  t.true(first < 24_000);
 });
 
 test('the React hooks add less than 2 kB', async (t) => {

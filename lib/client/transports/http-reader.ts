@@ -27,6 +27,8 @@ export interface ReaderHost {
   request(url: string, body?: string, signal?: AbortSignal, accept?: string): Promise<Response>;
   /** A stream or poll was answered. */
   onReading(response: Response): void;
+  /** Rejects if the node now takes the client for another user, because its cookie has changed. */
+  checkUser(): Promise<void>;
   deliver(message: ServerMessage): void;
   fail(code: number, reason: string): void;
 }
@@ -242,6 +244,7 @@ export class HttpReader {
       return;
     }
     const concernsChannel = closeCode === CLOSE.badFrame || closeCode === CLOSE.forbidden;
+    if (concernsChannel && this.#host.ownChannel) await this.#host.checkUser();
     if (concernsChannel && batch.length > 1) {
       // find out which channels are refused; if none is by itself, the pause keeps the requests from racing
       for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);

@@ -93,6 +93,15 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     if (!this.isClosed) this.#events.onWorking();
   }
 
+  async checkUser(): Promise<void> {
+    const response = await this.#askUser();
+    if (response.ok && (await response.json()).user !== this.#user) throw new Error('the user has changed');
+  }
+
+  #askUser(): Promise<Response> {
+    return this.request(this.urlFor(this.#path, [['hello', 'user']]));
+  }
+
   /** The URL of a request, with the parameters of all requests: user, token, relay and the client's age. */
   urlFor(path: string, query: UrlQuery): string {
     const search = new URLSearchParams({ age: String(this.#context.clientAgeMs()) });
@@ -160,7 +169,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     this.#relay = message.relay;
     this.#user = message.user;
     // if a token or a cookie of the app names the user, only the node knows who it is
-    let response = await this.request(this.urlFor(this.#path, [['hello', 'user']]));
+    let response = await this.#askUser();
     if (response.status === 400) response = await this.#askEarlierNode();
     if (!response.ok) {
       const { closeCode, error } = await refusalOf(response);
