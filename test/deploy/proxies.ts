@@ -38,7 +38,7 @@ export const NGINX: ExampleProxy = {
   program: 'nginx',
   fileName: 'nginx.conf',
   configure(example, port, nodes) {
-    const servers = nodes.map((node) => `server ${node} max_fails=1 fail_timeout=5s;`).join(' ');
+    const servers = nodes.map((node) => `server ${node} max_fails=0;`).join(' ');
     const site = example
       .replace(/(server 10\S+ .*;\s+)+/, `${servers}\n`)
       .replace('listen 443 ssl;', `listen 127.0.0.1:${port};`)
