@@ -75,6 +75,11 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
 
 /** Clients use the app's own address, which may be a load balancer. So they are not redirected, unless `advertise` is set. */
 function mountedOptions(given: GivenOptions, path: string, server: AppServer): NodeOptions {
+  if (typeof server.address !== 'function')
+    throw new OptionError(
+      'server',
+      'server: must be an http.Server, such as the result of app.listen(), not the app itself',
+    );
   const superfluous = DECIDED_BY_SERVER.find((key) => given[key] !== undefined);
   if (superfluous !== undefined)
     throw new OptionError(superfluous, `${superfluous}: cannot be set together with server, which decides it`);

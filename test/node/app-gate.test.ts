@@ -323,3 +323,12 @@ test('a client is refused if an async middleware fails', async (t) => {
   const { node } = await start(t, { use });
   t.is((await call(node, '/v1/user')).status, 401);
 });
+
+test('an app that returns a name instead of `{ user }`, or passes itself as the server, is told so', async (t) => {
+  const { node, port } = await start(t, { authenticate: (() => 'alice') as unknown as Authenticate });
+  const warning = once(node, 'warning');
+  await fetch(`http://127.0.0.1:${port}/halod/v1/user`);
+  t.regex(String(await warning), /must return \{ user \}/);
+  const app = Object.assign(() => undefined, { on: () => undefined }) as never;
+  await t.throwsAsync(createNode({ server: app }), { message: /must be an http.Server/ });
+});

@@ -54,6 +54,11 @@ export class AppGate {
     try {
       if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
       const identity = await withTimeout(this.#authenticate!(request));
+      if (
+        identity &&
+        (typeof identity !== 'object' || (!('user' in identity) && Object.keys(identity).some((key) => key !== 'info')))
+      )
+        this.#ports.warn('authenticate must return { user } or null; this client is anonymous');
       const user = userNameOf(identity?.user ?? '');
       const info = readInfo(identity?.info);
       return { user, grants: this.#grantsOf({ user, info: identity?.info }, request), info, keyId: '' };
