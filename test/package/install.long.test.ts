@@ -48,6 +48,7 @@ async function runReadme(folder: string): Promise<string> {
   const readme = await readFile(join(folder, 'node_modules/halod/README.md'), 'utf8');
   const [server, page] = Array.from(readme.matchAll(/```ts\n(.*?)```/gs), ([, code]) => code!);
   const program = `${server!.replace('listen(3000)', "listen(0, '127.0.0.1')")}
+    await new Promise((resolve) => server.once('listening', resolve));
     const origin = 'http://127.0.0.1:' + server.address().port;
     await fetch(origin + '/rooms/kitchen', { method: 'POST', headers: { 'content-type': 'application/json' }, body: '["hi"]' });
     ${page!.replace("connect('/halod')", "connect(origin + '/halod')")}
