@@ -90,7 +90,8 @@ for (const [mode, options] of MODES) {
     answering!.io.on('ask', (answer) => answer('server'));
     await untilCounts(asking!.io.of('/'), 3);
     await nodes[2]!.close({ drain: false });
-    const patient = asking!.io.timeout(HOUR_MS / 60);
+    // Socket.IO keeps this timer to its end, and with it the process
+    const patient = asking!.io.timeout(15_000);
     const [sockets, acknowledged] = await Promise.all([patient.fetchSockets(), patient.emitWithAck('ask')]);
     t.is(sockets.length, 1);
     t.deepEqual(acknowledged, ['client']);
