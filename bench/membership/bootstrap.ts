@@ -2,7 +2,7 @@
  * All nodes start simultaneously, with one seed node. Measures when all views are complete, and for how many cluster sizes a
  * node builds tables while its view grows.
  */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
 import { percentile } from '../harness/stats.js';
 
 export interface Bootstrap {

@@ -2,8 +2,8 @@
  * Time until the first node, and until all nodes, declare a dead node failed: a killed node, whose links close, or a silent one,
  * whose links stay open.
  */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 
 export interface Death {
   readonly firstMs: number;

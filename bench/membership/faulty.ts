@@ -2,8 +2,8 @@
  * One in a hundred nodes has a bad network. `loss`: 80 % of its messages are lost in both directions. `ingress-loss`: 80 % of
  * the messages to it are lost. `flip-flop`: it receives nothing for 20 s, then everything for 20 s, and so on.
  */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 
 export type NetworkDefect = 'loss' | 'ingress-loss' | 'flip-flop';
 

@@ -1,6 +1,6 @@
 /** A cluster is split in two. Measures the time from the end of the partition until all views and tables are as before. */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 
 export interface Partition {
   /** From the end of the partition until every node sees all nodes as alive. */

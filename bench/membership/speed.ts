@@ -1,5 +1,5 @@
 /** Measures how fast the simulator runs a large cluster without faults, and whether a second run gives the same trace. */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
 
 export interface Speed {
   readonly virtualMs: number;

@@ -9,8 +9,8 @@ import {
   NO_FEATURES,
   TIMINGS,
 } from '../../lib/core/membership/options.js';
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 
 export interface StallOptions {
   readonly size: number;

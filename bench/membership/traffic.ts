@@ -1,6 +1,6 @@
 /** Bytes that a node sends: while the members stay the same, and after up to ten crashes, in the worst second. */
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SimCluster } from '../../test/sim/membership/cluster.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 
 export interface Traffic {
   /** Mean bytes per second and node, without and with the handshakes of new links. */

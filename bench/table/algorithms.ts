@@ -7,8 +7,8 @@ import { hash32, mix32 } from '../../lib/core/table/hash.js';
 import { LayoutCache } from '../../lib/core/table/layout.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { TableMember } from '../../lib/core/table/types.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import type { SeededRandom } from '../../test/sim/world-random.js';
 
 /** Returns the owner of each slot. The order of `nodes` matters only to jump hash: newcomers are added at the end. */
 export type PlaceSlots = (nodes: readonly number[]) => Int32Array;

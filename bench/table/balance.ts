@@ -1,5 +1,5 @@
 /** Measures how evenly an algorithm distributes the slots. */
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 import { mean } from '../harness/stats.js';
 import { type Algorithm, drawNodes } from './algorithms.js';
 

@@ -1,5 +1,5 @@
 /** Measures how many slots an algorithm moves in a long series of restarts, joins and leaves, compared with the minimum. */
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 import { mean } from '../harness/stats.js';
 import { drawNode, drawNodes, type PlaceSlots } from './algorithms.js';
 import { loadsOf } from './balance.js';

@@ -1,5 +1,5 @@
 /** Measures how many slots a join and a planned leave move, and how many of these move between nodes that stay. */
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 import { mean } from '../harness/stats.js';
 import { type Algorithm, drawNodes } from './algorithms.js';
 

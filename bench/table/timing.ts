@@ -5,7 +5,7 @@
 import { LayoutCache } from '../../lib/core/table/layout.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { TableMember } from '../../lib/core/table/types.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SeededRandom } from '../../test/sim/world-random.js';
 import { percentile } from '../harness/stats.js';
 import { drawNode, drawNodes, memberOf } from './algorithms.js';
 

@@ -2,7 +2,7 @@
  * What clients noticed, from the recorded histories: where they were connected, and when messages reached them. Times are in ms,
  * on the clock that all processes of the run share.
  */
-import type { HistoryEvent } from '../../lib/sim/checkers/history.js';
+import type { HistoryEvent } from '../../test/sim/checkers/history.js';
 import type { Chart } from '../harness/chart.js';
 import type { Figure } from '../harness/figures.js';
 import { percentiles } from '../harness/stats.js';

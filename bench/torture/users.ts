@@ -1,8 +1,8 @@
 /** The clients of a run: readers of rooms over every transport, publishers of every kind, users with channels of their own. */
 import type { ClusterInfo } from '../../lib/core/api.js';
 import { createToken } from '../../lib/index.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
 import { slotOf } from '../../lib/wire/slot.js';
+import type { SeededRandom } from '../../test/sim/world-random.js';
 import type { Remote } from '../harness/remote.js';
 import { PUBLISHER_KINDS, type PublisherPlan, type ReaderPlan, type Secrets, TRANSPORTS } from './clients/plan.js';
 import type { ClientProcess } from './clients/process.js';

@@ -11,7 +11,6 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   core: ['wire'],
   client: ['wire'],
   react: ['client'],
-  sim: ['wire', 'core', 'client', 'config'],
   node: ['wire', 'core', 'config'],
   index: ['wire', 'core', 'config', 'node'],
   // If an adapter needs something that the public API lacks, add it to that API.
@@ -40,7 +39,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'socket.io-adapter': ['adapters'],
   'y-protocols': ['adapters'],
   yjs: ['adapters'],
-  msgpackr: ['wire', 'client', 'node', 'core', 'sim', 'adapters'],
+  msgpackr: ['wire', 'client', 'node', 'core', 'adapters'],
 };
 
 const IMPORT =

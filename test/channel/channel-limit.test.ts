@@ -2,8 +2,8 @@ import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Deque } from '../../lib/core/memory/deque.js';
-import { withEdit } from '../../lib/sim/edited.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
+import { withEdit } from '../sim/edited.js';
 
 test('a node with too many channels forgets those with the oldest messages', async (t) => {
   const store = new ChannelStore(CHANNELS_DEFAULTS, {
@@ -23,7 +23,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
   // `withEdit` runs a temporary copy of the code, in which the limit is only 80 channels
   const edit = { file: 'wire/limits', find: 'channelsMax: 1_000_000', replace: 'channelsMax: 80' };
   type Module = typeof import('../../lib/core/channel/retention.js');
-  await withEdit(edit, 'core/channel/retention', ({ Retention }: Module) => {
+  await withEdit(edit, 'lib/core/channel/retention', ({ Retention }: Module) => {
     new Retention(store, { timeAt: (now) => now, isTimeKnown: () => true }).sweep(200, 0);
   });
   // a sweep removes channels until 95 % of the limit remain, so that the next sweeps need not remove any

@@ -3,8 +3,8 @@ import test from 'ava';
 import { Channels } from '../../lib/core/channel/channels.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { buildTable } from '../../lib/core/table/table.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
+import { SeededRandom } from '../sim/world-random.js';
 
 const SELF = { id: 'n1' as NodeId, generation: 1 as Generation };
 const TABLE = buildTable({ slots: 16, copies: 1, loadTolerance: 0 }, [

@@ -9,13 +9,13 @@ import { LocalReads } from '../../lib/core/history/local-reads.js';
 import { LostLogs } from '../../lib/core/history/lost-logs.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { Table } from '../../lib/core/table/types.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
 import { EntryReader } from '../../lib/wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../lib/wire/entry-head.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../lib/wire/position.js';
 import { readRemoved, readRun } from '../../lib/wire/push.js';
 import type { ReplicationMessage } from '../../lib/wire/replication.js';
+import { SeededRandom } from '../sim/world-random.js';
 
 const NODES = ['n1', 'n2', 'n3'] as const;
 const PARAMETERS = { slots: 16, copies: 2, loadTolerance: 0 };

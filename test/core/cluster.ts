@@ -1,6 +1,6 @@
 /**
  * Several node cores in one process under virtual time. Links are queues that deliver in order after a delay, frames pass through
- * the real codec, and random numbers come from a seed. For fault injection, use the simulator in lib/sim.
+ * the real codec, and random numbers come from a seed. For fault injection, use the simulator in test/sim.
  */
 import type { NodePorts, NodeState } from '../../lib/core/api.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
@@ -11,17 +11,17 @@ import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import type { Session } from '../../lib/core/session/session.js';
 import type { Grants, SessionSink } from '../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../lib/core/types.js';
+import type { ServerMessage } from '../../lib/wire/client.js';
+import { positionAfter } from '../../lib/wire/entry.js';
+import type { MessageKind } from '../../lib/wire/message-kind.js';
 import {
   fakeSignature,
   idOfKey,
   idOfNumber,
   keyOfNumber,
   verifyFakeSignature,
-} from '../../lib/sim/membership/member-program.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
-import type { ServerMessage } from '../../lib/wire/client.js';
-import { positionAfter } from '../../lib/wire/entry.js';
-import type { MessageKind } from '../../lib/wire/message-kind.js';
+} from '../sim/membership/member-program.js';
+import { SeededRandom } from '../sim/world-random.js';
 
 export interface TestNode {
   readonly index: number;

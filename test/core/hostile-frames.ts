@@ -4,13 +4,13 @@
  */
 import { decodeFrame } from '../../lib/core/peer-outbox.js';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { encodeMembership } from '../../lib/wire/membership.js';
 import { encodePresence } from '../../lib/wire/presence.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { encodeRevocations } from '../../lib/wire/revocations.js';
 import { encodeRouting } from '../../lib/wire/routing.js';
+import { SeededRandom } from '../sim/world-random.js';
 import { TestCluster, type TestNode } from './cluster.js';
 import { frameOf, mutateFrame } from './mutations.js';
 

@@ -1,7 +1,7 @@
 /** Changes frames between nodes at random, as a faulty or malicious member might. */
 import { Packr } from 'msgpackr';
 import { decodeFrame } from '../../lib/core/peer-outbox.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
+import type { SeededRandom } from '../sim/world-random.js';
 
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
 

@@ -2,13 +2,13 @@
 import test from 'ava';
 import { signedBytes } from '../../lib/core/membership/record.js';
 import { PeerOutbox } from '../../lib/core/peer-outbox.js';
-import { Inspection } from '../../lib/sim/delivery/inspection.js';
-import { fakeSignature, idOfNumber, keyOfNumber } from '../../lib/sim/membership/member-program.js';
 import { ForwardsWriter } from '../../lib/wire/forwards.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { type EncodedMessage, encodeRouting } from '../../lib/wire/routing.js';
+import { Inspection } from '../sim/delivery/inspection.js';
+import { fakeSignature, idOfNumber, keyOfNumber } from '../sim/membership/member-program.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 /** Sends a message from the rogue to every other live node. */

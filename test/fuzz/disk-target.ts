@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { headerOf } from '../../lib/node/store/header.js';
 import { frameOf, recordsOf } from '../../lib/node/store/records.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
 import { TestCluster } from '../core/cluster.js';
 import { mutateBytes } from '../core/mutations.js';
+import type { SeededRandom } from '../sim/world-random.js';
 import type { FuzzTarget } from './target.js';
 
 const RECORDS_PER_FILE = 32;

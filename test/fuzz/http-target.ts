@@ -1,7 +1,7 @@
 /** Random HTTP requests, most of them almost valid, and bytes that are not HTTP. */
 import type { Node } from '../../lib/node/node.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
 import { mutateBytes } from '../core/mutations.js';
+import type { SeededRandom } from '../sim/world-random.js';
 import { MemorySocket } from './memory-socket.js';
 import { channel, messageToPublish } from './messages.js';
 import type { FuzzTarget } from './target.js';

@@ -1,5 +1,5 @@
 /** Random values for the fields of requests, such as names, positions and numbers. Most are invalid. */
-import type { SeededRandom } from '../../lib/sim/world-random.js';
+import type { SeededRandom } from '../sim/world-random.js';
 
 const WORDS = [
   '',

@@ -1,8 +1,8 @@
 /** WebSocket frames of clients, in JSON and MessagePack. */
 import { Packr } from 'msgpackr';
 import type { Node } from '../../lib/node/node.js';
-import type { SeededRandom } from '../../lib/sim/world-random.js';
 import { mutateBytes } from '../core/mutations.js';
+import type { SeededRandom } from '../sim/world-random.js';
 import { MemorySocket } from './memory-socket.js';
 import { message } from './messages.js';
 import type { FuzzTarget } from './target.js';

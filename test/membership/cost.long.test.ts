@@ -1,6 +1,6 @@
 /** How much a node sends in its busiest second, when ten members die together. */
 import test from 'ava';
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
+import { SimCluster } from '../sim/membership/cluster.js';
 
 const SIZE = 300;
 const STEP_MS = 100;

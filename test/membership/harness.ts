@@ -3,9 +3,9 @@ import { createHash, generateKeyPairSync, type KeyObject, sign, verify } from 'n
 import { Membership } from '../../lib/core/membership/membership.js';
 import { type MembershipOptions, TIMINGS } from '../../lib/core/membership/options.js';
 import { signedBytes } from '../../lib/core/membership/record.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage } from '../../lib/wire/membership.js';
+import { SeededRandom } from '../sim/world-random.js';
 
 export class TestIdentity {
   readonly key: Uint8Array;

@@ -1,8 +1,8 @@
 /** Tests for bugs of other projects, with the numbers from lib/core/membership/README.md. Number 26 is tested in test/table. */
 import test from 'ava';
 import { TIMINGS } from '../../lib/core/membership/options.js';
-import { SimCluster } from '../../lib/sim/membership/cluster.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { SimCluster } from '../sim/membership/cluster.js';
 import { claim, TestIdentity, TestMembership } from './harness.js';
 
 function formCluster(size: number, options: Partial<ConstructorParameters<typeof SimCluster>[0]> = {}): SimCluster {

@@ -7,10 +7,10 @@ import { TIMINGS } from '../../lib/core/membership/options.js';
 import { suspicionTimeoutMs } from '../../lib/core/membership/suspicion.js';
 import { TableSchedule } from '../../lib/core/membership/table-schedule.js';
 import { type MemberEntry, MembershipView } from '../../lib/core/membership/view.js';
-import { idOfNumber } from '../../lib/sim/membership/member-program.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import type { MemberRecord, MembershipMessage, SignedState } from '../../lib/wire/membership.js';
+import { idOfNumber } from '../sim/membership/member-program.js';
 import { TestIdentity, TestMembership } from './harness.js';
 
 function recordOf(n: number, generation = 1, incarnation = 0, state: SignedState = 'alive'): MemberRecord {

@@ -5,10 +5,10 @@
 import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
-import { DeliveryNodeProgram } from '../../lib/sim/delivery/node-program.js';
-import { LAN } from '../../lib/sim/network-options.js';
-import { World } from '../../lib/sim/world.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import { DeliveryNodeProgram } from '../sim/delivery/node-program.js';
+import { LAN } from '../sim/network-options.js';
+import { World } from '../sim/world.js';
 
 const NODES = 5;
 const [SENDER, BEHIND, DEAD] = [0, 3, 4];

@@ -2,8 +2,6 @@
 import test from 'ava';
 import { Packr } from 'msgpackr';
 import { encodeFrame } from '../../lib/core/peer-outbox.js';
-import { FRAME_HEADER_BYTES, sizeOfMessage } from '../../lib/sim/membership/codec-size.js';
-import { idOfNumber } from '../../lib/sim/membership/member-program.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import {
@@ -12,6 +10,8 @@ import {
   type MemberRecord,
   type MembershipMessage,
 } from '../../lib/wire/membership.js';
+import { FRAME_HEADER_BYTES, sizeOfMessage } from '../sim/membership/codec-size.js';
+import { idOfNumber } from '../sim/membership/member-program.js';
 
 const packr = new Packr({ useRecords: false });
 const a = 'aaaaaaaaaaaaaaaaaaaa' as NodeId;

@@ -5,11 +5,11 @@ import { linkSecrets, localNode } from '../../lib/node/core-options.js';
 import { loadIdentity } from '../../lib/node/identity.js';
 import { PeerLinks } from '../../lib/node/links/peer-links.js';
 import type { Node } from '../../lib/node/node.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
 import { encodeMembership } from '../../lib/wire/membership.js';
 import { TestCluster } from '../core/cluster.js';
 import { honestFrames } from '../core/hostile-frames.js';
 import { frameOf, mutateFrame } from '../core/mutations.js';
+import { SeededRandom } from '../sim/world-random.js';
 import { post, startNode, until } from './running.js';
 
 const ROGUES = 12;

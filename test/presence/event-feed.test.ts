@@ -2,8 +2,8 @@
 import test from 'ava';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import type { BatchOutcome, EventBatch, EventFeed } from '../../lib/core/presence/types.js';
-import { OnlinePicture } from '../../lib/sim/presence/online-picture.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
+import { OnlinePicture } from '../sim/presence/online-picture.js';
 
 /** A cluster, and an app that takes one batch after the other from each node, ten times per second. */
 class Setup {

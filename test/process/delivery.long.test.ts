@@ -3,7 +3,7 @@ import test from 'ava';
 import { verdictFigures } from '../../bench/torture/harness/check.js';
 import type { TortureTestbed } from '../../bench/torture/harness/testbed.js';
 import { mixedPublishers, mixedReaders, rooms } from '../../bench/torture/users.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { SeededRandom } from '../sim/world-random.js';
 import { openTestbed, PATIENCE_MS } from './started.js';
 
 /** How many messages must be acknowledged before the fault, and again after it. */

@@ -4,11 +4,11 @@ import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { MOVE_TIMES } from '../../lib/core/session/session-moves.js';
-import { ClientProgram } from '../../lib/sim/delivery/client-program.js';
-import { DeliveryNodeProgram } from '../../lib/sim/delivery/node-program.js';
-import { LAN } from '../../lib/sim/network-options.js';
-import { World } from '../../lib/sim/world.js';
 import { ScriptedClient } from '../client/script.js';
+import { ClientProgram } from '../sim/delivery/client-program.js';
+import { DeliveryNodeProgram } from '../sim/delivery/node-program.js';
+import { LAN } from '../sim/network-options.js';
+import { World } from '../sim/world.js';
 
 const NODES = 3;
 const CLIENTS = 12;

@@ -1,14 +1,14 @@
 import test from 'ava';
 import { Membership } from '../../lib/core/membership/membership.js';
-import { runMembership } from '../../lib/sim/membership/run.js';
-import { makeMembershipScenario } from '../../lib/sim/membership/scenario.js';
-import { keepFaults, shrink } from '../../lib/sim/membership/shrink.js';
-import { Conditions } from '../../lib/sim/network-conditions.js';
-import { LAN } from '../../lib/sim/network-options.js';
-import { type ProcessPorts, type Program, World } from '../../lib/sim/world.js';
-import type { Fault } from '../../lib/sim/world-faults.js';
-import { Queue } from '../../lib/sim/world-queue.js';
-import { SeededRandom } from '../../lib/sim/world-random.js';
+import { runMembership } from './membership/run.js';
+import { makeMembershipScenario } from './membership/scenario.js';
+import { keepFaults, shrink } from './membership/shrink.js';
+import { Conditions } from './network-conditions.js';
+import { LAN } from './network-options.js';
+import { type ProcessPorts, type Program, World } from './world.js';
+import type { Fault } from './world-faults.js';
+import { Queue } from './world-queue.js';
+import { SeededRandom } from './world-random.js';
 
 test('the same seed gives the same trace, and another seed a different one', (t) => {
   const lines: string[][] = [[], []];

@@ -1,6 +1,7 @@
 /** Records the events of one reader, and remembers which messages it got, so that the run can wait for the missing ones. */
-import { entryOf, hashOf } from '../../../lib/sim/checkers/history.js';
+
 import type { GapReason, WireMessage } from '../../../lib/wire/client.js';
+import { entryOf, hashOf } from '../../../test/sim/checkers/history.js';
 import type { HistoryFile } from '../harness/recorder.js';
 import type { ReaderPlan } from './plan.js';
 

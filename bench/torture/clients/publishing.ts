@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect, publisher } from '../../../lib/client/index.js';
-import { entryOf } from '../../../lib/sim/checkers/history.js';
+import { entryOf } from '../../../test/sim/checkers/history.js';
 import type { HistoryFile } from '../harness/recorder.js';
 import { type Payload, payloadHash } from './log.js';
 import type { PublisherPlan } from './plan.js';

@@ -1,9 +1,9 @@
 /** Checks the history files of a run with the checkers of the simulators. */
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { HistoryChecker } from '../../../lib/sim/checkers/checker.js';
-import { type HistoryEvent, parseEvent } from '../../../lib/sim/checkers/history.js';
-import type { HistoryVerdict } from '../../../lib/sim/checkers/verdict.js';
+import { HistoryChecker } from '../../../test/sim/checkers/checker.js';
+import { type HistoryEvent, parseEvent } from '../../../test/sim/checkers/history.js';
+import type { HistoryVerdict } from '../../../test/sim/checkers/verdict.js';
 import type { Figure } from '../../harness/figures.js';
 
 /** `onEvent` gets every event too, for the figures of a scenario. */

@@ -1,6 +1,6 @@
 /** Appends the events of this process to its history file, each with its time on the clock that all processes share. */
 import { closeSync, openSync, writeSync } from 'node:fs';
-import { formatEvent, type HistoryBody, type HistoryEvent } from '../../../lib/sim/checkers/history.js';
+import { formatEvent, type HistoryBody, type HistoryEvent } from '../../../test/sim/checkers/history.js';
 import { nowMicros } from '../../harness/clock.js';
 
 const BUFFERED_CHARACTERS_MAX = 64 * 1024;

@@ -5,8 +5,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { HistoryEvent } from '../../../lib/sim/checkers/history.js';
-import type { HistoryVerdict } from '../../../lib/sim/checkers/verdict.js';
+import type { HistoryEvent } from '../../../test/sim/checkers/history.js';
+import type { HistoryVerdict } from '../../../test/sim/checkers/verdict.js';
 import { type Remote, type RemoteProcess, startRemote } from '../../harness/remote.js';
 import type { ClientsSetup } from '../clients/plan.js';
 import type { ClientProcess } from '../clients/process.js';

@@ -1,6 +1,6 @@
 /**
  * An app that writes short channels, deletes from them, clears and ends them, and readers that arrive at any moment, over every
- * transport: see lib/sim/checkers/arrivals.ts. Each side of a split network knows only what it holds, so whatever overlaps with
+ * transport: see test/sim/checkers/arrivals.ts. Each side of a split network knows only what it holds, so whatever overlaps with
  * a split is not judged.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -11,8 +11,8 @@ import {
   CHANNEL_SCRIPTS,
   type ChannelScript,
   type WritingStep,
-} from '../../../lib/sim/checkers/arrivals.js';
-import type { SeededRandom } from '../../../lib/sim/world-random.js';
+} from '../../../test/sim/checkers/arrivals.js';
+import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
 import type { TortureCluster } from './cluster.js';
 

@@ -5,7 +5,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Message } from '../../../lib/client/index.js';
-import { SeededRandom } from '../../../lib/sim/world-random.js';
+import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Payload } from '../clients/log.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { TortureVisitors } from '../harness/visitors.js';

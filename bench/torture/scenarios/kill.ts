@@ -4,7 +4,7 @@
  * on average and 0.6 s at most.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { SeededRandom } from '../../../lib/sim/world-random.js';
+import { SeededRandom } from '../../../test/sim/world-random.js';
 import { percentile } from '../../harness/stats.js';
 import { monotonicMs } from '../harness/recorder.js';
 import type { TortureTestbed } from '../harness/testbed.js';

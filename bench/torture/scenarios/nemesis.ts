@@ -1,6 +1,6 @@
 /** Injects random faults, like the nemesis of Jepsen, but only those that the guarantees cover. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { SeededRandom } from '../../../lib/sim/world-random.js';
+import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureNode } from '../harness/node-process.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 

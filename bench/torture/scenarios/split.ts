@@ -3,7 +3,7 @@
  * acknowledging, and afterwards every reader gets the messages of both. A single node that is cut off acknowledges nothing.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { SeededRandom } from '../../../lib/sim/world-random.js';
+import { SeededRandom } from '../../../test/sim/world-random.js';
 import { PUBLISHER_KINDS, type PublisherPlan } from '../clients/plan.js';
 import type { Place } from '../harness/network.js';
 import { monotonicMs } from '../harness/recorder.js';

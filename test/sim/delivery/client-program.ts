@@ -1,0 +1,366 @@
+/**
+ * Runs the real client core as a program of the simulated world. It reads channels, publishes, stops, and resumes with its
+ * exported state. Everything that its application would see is recorded in the run's history.
+ */
+
+import { ChannelMembers, type MembersChange } from '../../../lib/client/core/channel-members.js';
+import { ClientCore } from '../../../lib/client/core/core.js';
+import type { ExportedState } from '../../../lib/client/core/ports.js';
+import { startWithLast } from '../../../lib/wire/after.js';
+import type { ClientMessage, ServerMessage, WireMessage } from '../../../lib/wire/client.js';
+import { CLOSED_ABNORMALLY } from '../../../lib/wire/errors.js';
+import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
+import type { Presence } from '../../../lib/wire/queries.js';
+import { entryOf, type HistoryBody } from '../checkers/history.js';
+import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { StreamMessage } from './node-program.js';
+
+export interface ClientPlan {
+  /** '' for an anonymous client. */
+  readonly user: string;
+  readonly reads: readonly string[];
+  /** Channels to which the client publishes at random times, one message every `everyMs` on average. */
+  readonly writes: readonly string[];
+  readonly everyMs: number;
+  /** When it stops publishing, in simulated time. Only possible with `withoutLibrary`. */
+  readonly untilMs?: number;
+  /** Maximum number of publishes without an answer. */
+  readonly window: number;
+  /** Share of the messages that get an id from the application; by default 0, or 1 with `withoutLibrary`. */
+  readonly idShare?: number;
+  /** Publishes a typing notice, a message with `keep: false`, after each normal message. */
+  readonly typing?: boolean;
+  /** Each subscription begins with this many of the newest messages. */
+  readonly last?: number;
+  /** Whether the client subscribes with presence. */
+  readonly presence?: boolean;
+  /**
+   * Set for a client that does not use halod's client library. `redirected`: it polls the node to which it is redirected.
+   * `relayed`: it polls any node, which must serve it itself. `stream`: it reads one long stream.
+   */
+  readonly withoutLibrary?: 'redirected' | 'relayed' | 'stream';
+}
+
+/** What a client needs to know about the run. */
+export interface ClientWorld {
+  readonly urls: readonly string[];
+  readonly publishDeadlineMs: number;
+  /** The simulated time. */
+  now(): number;
+  /** Whether clients may publish now. */
+  isPublishing(): boolean;
+  record(event: HistoryBody): void;
+  /** With `presence`: the members of a channel have changed. */
+  onMembersChange?(client: string, channel: string, change: MembersChange): void;
+}
+
+const TYPING = '{"typing":true}';
+/** Clients publish nothing for this long after their start, so that all readers can subscribe first. */
+export const FIRST_PUBLISH_DELAY_MS = 100;
+
+/** A connection of the client core to a node. */
+interface Stream {
+  readonly url: string;
+  /** The node's id, once the link to it is up. */
+  peer: string | undefined;
+}
+
+export class ClientProgram implements Program {
+  readonly id: string;
+  readonly generation: number;
+  readonly #plan: ClientPlan;
+  readonly #world: ClientWorld;
+  readonly #ports: ProcessPorts;
+  #core: ClientCore;
+  readonly #streams = new Map<number, Stream>();
+  /** URLs to dial at the end of the turn. */
+  #dials: string[] = [];
+  #flushWanted = false;
+  #publishAt = 0;
+  #publisherNumber = 0;
+  /** Publisher and channel → number of the newest message. */
+  readonly #lastNumbers = new Map<string, number>();
+  /** The publisher's name in the history. */
+  #publisher: string;
+  /** When the application starts again; 0 while it runs. */
+  #awayUntil = 0;
+  #exported: ExportedState | undefined;
+  /** Log entry of the message being delivered: the first in the node's position, but perhaps not in the application's. */
+  #entry: string | undefined;
+  /** Channels in which to publish a typing notice. */
+  readonly #typingIn: string[] = [];
+  /** Number of remounts. After each, the client is a new reader in the history. */
+  #remounts = 0;
+
+  constructor(plan: ClientPlan, world: ClientWorld, ports: ProcessPorts) {
+    this.#plan = plan;
+    this.#world = world;
+    this.#ports = ports;
+    this.id = `client-${ports.host}`;
+    this.generation = 1;
+    this.#publisher = `${this.id}.0`;
+    this.#core = this.#newCore(undefined);
+  }
+
+  get pending(): number {
+    return this.#core.pending;
+  }
+
+  get isAway(): boolean {
+    return this.#awayUntil > 0;
+  }
+
+  /** The members of the channel, as the application sees them. */
+  presenceIn(channel: string): Presence | undefined {
+    return this.#core.readers.membersOf(channel)?.presence;
+  }
+
+  get isReading(): boolean {
+    const isConnected = this.#core.state.state === 'connected';
+    return isConnected && this.#plan.reads.every((channel) => this.#core.readers.positionOf(channel) !== undefined);
+  }
+
+  get #reader(): string {
+    return this.#remounts === 0 ? this.id : `${this.id}+${this.#remounts}`;
+  }
+
+  start(now: number): void {
+    this.#publishAt = now + FIRST_PUBLISH_DELAY_MS + this.#ports.random.next() * this.#plan.everyMs;
+    this.#subscribe(now);
+    this.#endTurn(now);
+  }
+
+  tick(now: number): void {
+    if (this.#awayUntil > 0) {
+      if (now >= this.#awayUntil) this.#restart(now);
+    } else {
+      this.#core.tick(now);
+      if (now >= this.#publishAt && this.#plan.writes.length > 0) this.#publish(now);
+    }
+    this.#endTurn(now);
+  }
+
+  nextWakeAt(): number {
+    if (this.#awayUntil > 0) return this.#awayUntil;
+    const publishAt = this.#plan.writes.length > 0 ? this.#publishAt : Number.POSITIVE_INFINITY;
+    return Math.min(this.#core.nextWakeAt(), publishAt);
+  }
+
+  onLinkUp(peer: string, _generation: number, now: number, dialed?: string): void {
+    for (const [conn, stream] of this.#streams) {
+      if (stream.peer !== undefined || stream.url !== dialed) continue;
+      stream.peer = peer;
+      this.#core.onOpen(conn, now);
+    }
+    this.#endTurn(now);
+  }
+
+  onLinkDown(peer: string, _why: DownReason, now: number): void {
+    for (const [conn, stream] of [...this.#streams]) {
+      if (stream.peer !== peer) continue;
+      this.#streams.delete(conn);
+      this.#core.onClose(conn, CLOSED_ABNORMALLY, 'the connection broke', now);
+    }
+    this.#endTurn(now);
+  }
+
+  onDialFailed(url: string, _why: 'refused' | 'timeout' | 'self', now: number): void {
+    for (const [conn, stream] of [...this.#streams]) {
+      if (stream.peer !== undefined || stream.url !== url) continue;
+      this.#streams.delete(conn);
+      this.#core.onClose(conn, CLOSED_ABNORMALLY, 'no node answers', now);
+    }
+    this.#endTurn(now);
+  }
+
+  onMessage(from: string, message: unknown, now: number): void {
+    const m = message as StreamMessage;
+    if (this.#streams.get(m.conn)?.peer === from) {
+      if ('close' in m) {
+        this.#streams.delete(m.conn);
+        this.#core.onClose(m.conn, m.close, m.reason, now);
+      } else {
+        const message = JSON.parse(m.text) as ServerMessage;
+        if (message.type === 'message') this.#entry = entryOf(message.position);
+        this.#core.onMessage(m.conn, message, now);
+      }
+    }
+    this.#endTurn(now);
+  }
+
+  /**
+   * `away MS`: the application stops, and starts again after this time with its exported state. `remount`: in one turn it
+   * unsubscribes from all channels, subscribes, unsubscribes and subscribes again, as in React's strict mode. `state N`: it sets
+   * its presence state.
+   */
+  onCommand(command: string, now: number): void {
+    if (command === 'remount') return this.#remount(now);
+    if (command.startsWith('state ')) return this.#setState(Number(command.slice('state '.length)), now);
+    // a restart would lose publishes that have no answer yet
+    if (!command.startsWith('away ') || this.#awayUntil > 0 || this.#core.pending > 0) return;
+    this.#exported = this.#core.readers.export();
+    this.#core.close();
+    this.#streams.clear();
+    this.#awayUntil = now + Number(command.slice('away '.length));
+    this.#endTurn(now);
+  }
+
+  #setState(state: number, now: number): void {
+    if (this.#awayUntil > 0) return;
+    for (const channel of this.#plan.reads) this.#core.readers.setState(channel, state, now);
+    this.#endTurn(now);
+  }
+
+  #remount(now: number): void {
+    if (this.#awayUntil > 0) return;
+    const { reads } = this.#plan;
+    for (const ch of reads) this.#world.record({ kind: 'leave', client: this.#reader, ch });
+    this.#remounts++;
+    for (const ch of reads) {
+      this.#world.record({ kind: 'sub', client: this.#reader, ch, after: 'now' });
+      for (let i = 0; i < 2; i++) {
+        this.#core.readers.unsubscribe(ch);
+        this.#core.subscribe(ch, startWithLast(this.#plan.last ?? 0));
+      }
+    }
+    this.#endTurn(now);
+  }
+
+  #restart(now: number): void {
+    this.#awayUntil = 0;
+    this.#startNewPublisher();
+    this.#core = this.#newCore(this.#exported);
+    this.#subscribe(now);
+  }
+
+  #subscribe(now: number): void {
+    for (const channel of this.#plan.reads) {
+      const restored = this.#exported !== undefined;
+      this.#world.record({ kind: 'sub', client: this.#reader, ch: channel, after: restored ? 'position' : 'now' });
+      const members = this.#plan.presence ? new ChannelMembers(undefined, now) : null;
+      this.#core.subscribe(channel, restored ? undefined : startWithLast(this.#plan.last ?? 0), members);
+    }
+    this.#core.start(now);
+  }
+
+  /** The order between messages before and after a failure or restart is not guaranteed, so the history gets a new publisher. */
+  #startNewPublisher(): void {
+    this.#publisherNumber++;
+    this.#publisher = `${this.id}.${this.#publisherNumber}`;
+    this.#lastNumbers.clear();
+  }
+
+  #publish(now: number): void {
+    this.#publishAt = now + this.#plan.everyMs * (0.5 + this.#ports.random.next());
+    if (!this.#world.isPublishing() || this.#core.pending >= this.#plan.window) return;
+    const ch = this.#plan.writes[Math.floor(this.#ports.random.next() * this.#plan.writes.length)]!;
+    const { idShare = 0 } = this.#plan;
+    const hasId = idShare > 0 && this.#ports.random.next() < idShare;
+    const publisherNumber = this.#publisherNumber;
+    // messages with an id have no guaranteed order, so in the history they have a publisher of their own
+    const p = hasId ? `${this.#publisher}/ids` : this.#publisher;
+    const n = (this.#lastNumbers.get(`${p} ${ch}`) ?? 0) + 1;
+    this.#lastNumbers.set(`${p} ${ch}`, n);
+    const hash = `${p}/${ch}/${n}`;
+    this.#world.record({ kind: 'pub-invoke', ch, p, n, hash, ...(hasId ? { unordered: true } : {}) });
+    const data = JSON.stringify({ p, n, hash });
+    this.#core.publish(
+      ch,
+      data,
+      hasId ? hash : undefined,
+      (outcome) => {
+        if (!('error' in outcome)) {
+          if (this.#plan.typing) this.#typingIn.push(ch);
+          const at = entryOf(outcome.position);
+          this.#world.record({ kind: 'pub-ok', ch, p, n, copies: outcome.copies, ...(at === undefined ? {} : { at }) });
+          return;
+        }
+        this.#world.record({ kind: 'pub-unknown', ch, p, n });
+        if (publisherNumber === this.#publisherNumber) this.#startNewPublisher(); // once, even if several fail
+      },
+      now,
+    );
+  }
+
+  #newCore(restored: ExportedState | undefined): ClientCore {
+    const { user } = this.#plan;
+    const record = this.#world.record;
+    return new ClientCore(
+      {
+        urls: this.#world.urls,
+        user,
+        publishDeadlineMs: this.#world.publishDeadlineMs,
+      },
+      {
+        random: this.#ports.random,
+        open: (conn, url) => {
+          this.#streams.set(conn, { url, peer: undefined });
+          this.#dials.push(url);
+        },
+        send: (conn, message) => this.#send(conn, message),
+        close: (conn, code, reason) => {
+          const stream = this.#streams.get(conn);
+          this.#streams.delete(conn);
+          if (stream?.peer !== undefined) {
+            this.#ports.send(stream.peer, stream.url, { conn, close: code, reason } satisfies StreamMessage);
+          }
+        },
+        flushSoon: () => {
+          this.#flushWanted = true;
+        },
+        requestToken: () => undefined,
+        onState: (state) => record({ kind: 'state', client: this.id, state: state.state, reason: state.reason }),
+        onMessage: (ch, m) => this.#onMessage(ch, m),
+        onGap: ({ channel, reason, position }) =>
+          record({ kind: 'gap', client: this.#reader, ch: channel, reason, position }),
+        onSubscribed: (ch, position, recovered) =>
+          record({ kind: 'subscribed', client: this.#reader, ch, position, recovered }),
+        onMembers: (channel, change) => this.#world.onMembersChange?.(this.id, channel, change),
+        onSubscriptionEnd: () => undefined,
+        onProblem: (error) => record({ kind: 'node', node: this.id, event: 'problem', detail: error.message }),
+      },
+      restored,
+    );
+  }
+
+  #send(conn: number, message: ClientMessage): void {
+    const stream = this.#streams.get(conn);
+    if (stream?.peer === undefined) return;
+    this.#ports.send(stream.peer, stream.url, { conn, text: textOf(message) } satisfies StreamMessage);
+  }
+
+  #onMessage(ch: string, m: WireMessage): void {
+    if (m.delete) return;
+    if (m.keep === false) return this.#world.record({ kind: 'node', node: this.id, event: 'typing' });
+    const { p, n, hash } = m.data as { p: string; n: number; hash: string };
+    const at = this.#entry;
+    this.#world.record({ kind: 'callback', client: this.#reader, ch, p, n, hash, ...(at === undefined ? {} : { at }) });
+  }
+
+  /** Publishes the typing notices, and does what the core has requested in this turn. */
+  #endTurn(now: number): void {
+    for (const ch of this.#typingIn.splice(0)) {
+      if (this.#awayUntil === 0) this.#core.publish(ch, TYPING, undefined, () => undefined, now, 'ephemeral');
+    }
+    // a flush may request another one; the limit prevents an endless loop
+    for (let round = 0; round < 8 && (this.#flushWanted || this.#dials.length > 0); round++) {
+      const dials = this.#dials;
+      this.#dials = [];
+      for (const url of dials) this.#ports.dial(url);
+      if (!this.#flushWanted) continue;
+      this.#flushWanted = false;
+      if (this.#awayUntil === 0) this.#core.flush(now);
+    }
+  }
+}
+
+/** Encodes a message like the real transports. The data of a publish is already JSON text. */
+function textOf(message: ClientMessage): string {
+  if (message.type !== 'publish') return JSON.stringify(message);
+  const { messages, ...rest } = message;
+  const items = messages.map(({ data, kind, ...item }) => {
+    if (typeof data !== 'string') throw new Error('the simulated clients publish JSON');
+    return `${JSON.stringify({ ...item, ...fieldsOfKind(kind) }).slice(0, -1)},"data":${data}}`;
+  });
+  return `${JSON.stringify(rest).slice(0, -1)},"messages":[${items.join()}]}`;
+}

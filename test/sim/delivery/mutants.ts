@@ -1,0 +1,392 @@
+/**
+ * Mutants: copies of node and client with a deliberate bug. They test the delivery simulator itself, which must detect each
+ * within a given number of runs. Some mutants are harmless, because another check of the product prevents the bug. No run should
+ * detect these. Each mutant first runs the scripted scenarios that it names, then random ones.
+ */
+import { type Edit, withEdit } from '../edited.js';
+import { runDelivery } from './run.js';
+import { type DeliveryProfile, makeDeliveryScenario } from './scenario.js';
+import { brokenRules, SCENARIOS } from './scenarios/all.js';
+
+export interface DeliveryMutant {
+  readonly name: string;
+  readonly edit: Edit;
+  /** Scripted scenarios that detect it, by the short name in their `profile`. */
+  readonly scenarios?: readonly string[];
+  /** Profiles of random scenarios that detect it. */
+  readonly profiles: readonly DeliveryProfile[];
+  /** Each profile runs with seeds 1 to this, until a run detects it. */
+  readonly seedsMax: number;
+  /** It is detected within seconds, so the test suite includes it. */
+  readonly quick?: boolean;
+  /** The reason why no run can detect it. */
+  readonly harmless?: string;
+}
+
+/*
+ * A client recognises a message that it already has by the position in the log. If the message comes again from another log, it
+ * recognises the publisher's number, or the id. Each of these two edits removes one of the two checks.
+ */
+const WITHOUT_POSITIONS: Edit = {
+  file: 'client/core/reader',
+  find: 'let isOld = s <= this.#vector.lastEntryOf(log);',
+  replace: 'let isOld = false;',
+};
+const WITHOUT_NUMBERS_AND_IDS: Edit = {
+  file: 'client/core/reader',
+  find: 'isOld = seq <= progress.seq;',
+  replace: '',
+  alsoEdit: { file: 'client/core/reader', find: 'isOld || this.#hasId(m, log)', replace: 'isOld' },
+};
+
+export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
+  {
+    name: 'a new owner answers readers before it has delivered what it holds',
+    edit: { file: 'core/channel/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
+    profiles: ['arrivals'],
+    seedsMax: 8,
+    quick: true,
+  },
+  {
+    name: 'the ids of a channel stay taken after it was cleared',
+    edit: { file: 'core/channel/deletions', find: 'if (id === null)', replace: 'if (false)' },
+    profiles: ['arrivals'],
+    seedsMax: 1,
+    quick: true,
+  },
+  {
+    name: 'a restarted node mistakes an answer to its previous process for the answer to a new publish',
+    edit: {
+      file: 'core/routing/publish-router',
+      find: 'if (to.linkNumber === this.#linkNumberOf(to.from))',
+      replace: 'if (true)',
+    },
+    scenarios: ['numbers-reused'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'a client that reconnects does not resume from its position',
+    edit: {
+      file: 'client/core/channel-readers',
+      find: 'if (!c.channels.has(reader.channel))\n                this.#subscribeOn(c, reader, reader.resumeAfter);',
+      replace: "if (!c.channels.has(reader.channel))\n                this.#subscribeOn(c, reader, 'now');",
+    },
+    profiles: ['noisy'],
+    seedsMax: 20,
+    quick: true,
+  },
+  {
+    name: 'a long-poll does not report gaps',
+    edit: {
+      file: 'core/session/long-poll',
+      find: 'if (gapReason !== undefined)\n            this.gaps.push',
+      replace: 'if (false)\n            this.gaps.push',
+    },
+    profiles: ['short-history'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: 'a node orders the messages of a channel by their arrival',
+    edit: {
+      file: 'core/channel/channel',
+      find: 'if (stamp > this.#lastStamp) {',
+      replace: 'if (true) {',
+    },
+    profiles: ['noisy', 'crowded'],
+    seedsMax: 5,
+    quick: true,
+  },
+  {
+    name: 'an owner may order a new message before those that it already has',
+    edit: {
+      file: 'core/channel/store',
+      find: 'slot.lastStamp + 1)',
+      replace: '1)',
+    },
+    profiles: ['wrong-date'],
+    seedsMax: 5,
+    quick: true,
+  },
+  {
+    name: 'a message that is sent again is stored and delivered again',
+    edit: {
+      file: 'core/channel/deduplicator',
+      find: 'mayBeKnown = entry.seq <= producer.seq;',
+      replace: 'mayBeKnown = false;',
+    },
+    scenarios: ['owner-paused'],
+    profiles: ['noisy'],
+    seedsMax: 5,
+    quick: true,
+  },
+  {
+    name: 'one copy is enough for an acknowledgement',
+    edit: {
+      file: 'core/channel/copies',
+      find: 'this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;',
+      replace: 'this.#requiredHolders = 1;',
+    },
+    scenarios: ['owner-killed'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'a new copy does not learn which messages retention has removed',
+    edit: {
+      file: 'core/channel/slot-copy',
+      find: 'if (logs.length === 0 && removed.length === 0)',
+      replace: 'if (true)',
+    },
+    scenarios: ['trimmed-logs'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'a query for history is answered before all acknowledged messages are delivered',
+    edit: {
+      file: 'core/history/local-reads',
+      find: 'if (behind.length === 0)',
+      replace: 'if (true)',
+    },
+    scenarios: ['no-fault'],
+    profiles: ['noisy'],
+    seedsMax: 5,
+    quick: true,
+  },
+  {
+    name: 'a reader of the newest messages begins one message too late',
+    edit: {
+      file: 'core/history/local-reads',
+      find: 'this.#indexOfLast(channel, countOfLast(after))',
+      replace: '1 + this.#indexOfLast(channel, countOfLast(after))',
+    },
+    scenarios: ['newest-first'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'the page before a message includes that message',
+    edit: {
+      file: 'core/history/local-reads',
+      find: 'if (s === message?.[1] && entry.isOfLog(message[0]))\n                return i;',
+      replace: 'if (s === message?.[1] && entry.isOfLog(message[0]))\n                return i + 1;',
+    },
+    scenarios: ['no-fault'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'copies keep deleted messages',
+    edit: {
+      file: 'core/channel/deletions',
+      find: 'channel.addDeletion({ stamp, id, askedAt });',
+      replace: 'if (!channel.slot.isServed) return; channel.addDeletion({ stamp, id, askedAt });',
+    },
+    scenarios: ['deleted'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'an unstored message resets the position of its reader to the beginning',
+    edit: {
+      file: 'core/feed/feed',
+      find: 'const entry = ephemeralEntry(message, this.#cursor);',
+      replace: 'const entry = ephemeralEntry(message, new Map());',
+    },
+    scenarios: ['typing'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'a reader does not learn the numbers of deleted messages',
+    edit: {
+      file: 'core/history/local-reads',
+      find: '(isErased && seq === 0)',
+      replace: 'isErased',
+    },
+    scenarios: ['deleted'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'an unstored message advances the position like a stored one',
+    edit: { file: 'wire/entry', find: 's: first[1],', replace: 's: first[1] + 1,' },
+    scenarios: ['typing'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'each node uses its own wall clock',
+    edit: {
+      file: 'core/clock',
+      find: 'return this.#offsetMs + now;',
+      replace: 'return this.#wallNow();',
+    },
+    scenarios: ['date-ahead'],
+    profiles: ['wrong-date'],
+    seedsMax: 10,
+    quick: true,
+  },
+  {
+    name: 'a message that two owners stored reaches a reader twice',
+    edit: {
+      file: 'core/feed/feeds',
+      find: 'if (feed.mayHaveDuplicates && ',
+      replace: 'if (false && ',
+    },
+    scenarios: ['node-changes-side'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'retention removes messages that are not delivered yet',
+    edit: {
+      file: 'core/channel/retention',
+      find: '&& (!channel.slot.isServed || this.#store.entries.isDelivered(channel, first))',
+      replace: '',
+    },
+    profiles: ['short-history'],
+    seedsMax: 40,
+  },
+  {
+    name: "an owner stores a publisher's message although the previous one is missing",
+    edit: {
+      file: 'core/channel/owner',
+      find: 'if (producer !== undefined && seq > producer.seq + 1)',
+      replace: 'if (false)',
+    },
+    profiles: ['short-history', 'split'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: 'entries that a node confirmed before its restart still count as copies',
+    edit: {
+      file: 'core/channel/peer',
+      find: 'return this.#generation === this.peer.generation ? this.#match : 0;',
+      replace: 'return this.#match;',
+    },
+    profiles: ['small-side'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: 'a node does not send the owner the entries that it holds',
+    edit: {
+      file: 'core/channel/copies',
+      find: '? [this.#table?.ownerOf(number)]',
+      replace: '? []',
+    },
+    profiles: ['small-side'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: 'the journal lacks the entries from other nodes',
+    edit: {
+      file: 'core/channel/channels',
+      find: 'this.#journal?.onReceived(m.bytes);',
+      replace: ';',
+    },
+    profiles: ['outage'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: "a client does not notice a hole in a publisher's numbers",
+    edit: { file: 'client/core/reader', find: 'if (seq > progress.seq + 1 &&', replace: 'if (false &&' },
+    profiles: ['leaky'],
+    seedsMax: 40,
+    quick: true,
+  },
+  {
+    name: 'a client does not recognise a message that comes again from another log',
+    edit: WITHOUT_NUMBERS_AND_IDS,
+    scenarios: ['two-logs'],
+    profiles: ['split', 'noisy'],
+    seedsMax: 150,
+    quick: true,
+  },
+  {
+    name: 'a client does not recognise any message that it already has',
+    edit: { ...WITHOUT_POSITIONS, alsoEdit: WITHOUT_NUMBERS_AND_IDS },
+    profiles: ['planned', 'quiet'],
+    seedsMax: 20,
+    quick: true,
+  },
+  {
+    name: 'a client does not recognise a message by its position',
+    edit: WITHOUT_POSITIONS,
+    profiles: ['noisy', 'planned'],
+    seedsMax: 20,
+    harmless:
+      'while a client moves, it gets entries over two connections, but also recognises them by their numbers or ids',
+  },
+];
+
+export async function runDeliveryMutants(print: (line: string) => void, only?: string): Promise<boolean> {
+  const chosen = DELIVERY_MUTANTS.filter(({ name }) => only === undefined || name === only);
+  if (chosen.length === 0)
+    throw new Error(`no such mutant: ${only}; there are: ${DELIVERY_MUTANTS.map((m) => m.name).join(', ')}`);
+  let unexpected = 0;
+  let detected = 0;
+  for (const mutant of chosen) {
+    const { violation, runs } = await detect(mutant);
+    const isExpected = (violation === undefined) === (mutant.harmless !== undefined);
+    if (!isExpected) unexpected++;
+    if (violation !== undefined) detected++;
+    const verdict = violation === undefined ? `not detected in ${runs} runs` : `run ${runs}: ${violation}`;
+    const note = mutant.harmless === undefined ? '' : ` (harmless: ${mutant.harmless})`;
+    print(`${isExpected ? '✔' : '✘'} ${mutant.name}: ${verdict}${note}`);
+  }
+  print(
+    `${detected} detected; ${unexpected === 0 ? 'every mutant as expected' : `${unexpected} mutants not as expected`}`,
+  );
+  return unexpected === 0;
+}
+
+interface Detection {
+  /** The first broken rule, and the run that broke it; undefined if there was none. */
+  readonly violation: string | undefined;
+  readonly runs: number;
+}
+
+/** Runs the scenarios of a mutant in a copy of product and simulator that has the edit. */
+export async function detect(mutant: DeliveryMutant): Promise<Detection> {
+  const module = 'test/sim/delivery/mutants';
+  return withEdit(mutant.edit, module, (copy: { runScenariosOf: typeof runScenariosOf }) =>
+    copy.runScenariosOf(mutant),
+  );
+}
+
+/** `detect` calls this function of the edited copy, so all that it runs has the bug. */
+export function runScenariosOf(mutant: DeliveryMutant): Detection {
+  let runs = 0;
+  for (const scripted of SCENARIOS) {
+    if (mutant.scenarios?.includes(scripted.scenario.profile) !== true) continue;
+    runs++;
+    const [first] = brokenRules(scripted, 'mutant');
+    if (first !== undefined) return { violation: `scenario "${scripted.name}": ${first.slice(0, 100)}`, runs };
+  }
+  for (let seed = 1; seed <= mutant.seedsMax; seed++) {
+    for (const profile of mutant.profiles) {
+      runs++;
+      const { violations } = runDelivery(makeDeliveryScenario(seed, profile));
+      const [first] = violations;
+      if (first !== undefined) return { violation: `${profile} seed ${seed}: ${first.rule}`, runs };
+    }
+  }
+  return { violation: undefined, runs };
+}

@@ -1,0 +1,48 @@
+/**
+ * Creates mutants of the product, which are copies with a deliberate bug, by editing its compiled JavaScript. So the product
+ * itself needs no switches for them.
+ */
+import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+
+export interface Edit {
+  /** A module of lib, without extension: `core/node`. */
+  readonly file: string;
+  /** Must occur exactly once in the compiled module. */
+  readonly find: string;
+  readonly replace: string;
+  /** A second edit, if two checks of the product prevent the same bug, and removing one of them would change nothing. */
+  readonly alsoEdit?: Edit;
+}
+
+/** The folders that the simulator needs. */
+const FOLDERS = ['lib/wire', 'lib/core', 'lib/client', 'test/sim'];
+const DIST = fileURLToPath(new URL('../..', import.meta.url));
+const NODE_MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url));
+
+/**
+ * Copies the product and the simulator, makes the edit, and calls `use` with the copy's version of `module`, a path such as
+ * `lib/core/node`. That imports only from the copy, so a mutant never mixes with the original product.
+ */
+export async function withEdit<M, T>(edit: Edit, module: string, use: (module: M) => T): Promise<T> {
+  const folder = await mkdtemp(join(tmpdir(), 'halod-edited-'));
+  const lib = join(folder, 'lib');
+  try {
+    const filter = (path: string) => !/\.(?:map|d\.ts)$/.test(path);
+    for (const name of FOLDERS) await cp(join(DIST, name), join(folder, name), { recursive: true, filter });
+    await writeFile(join(folder, 'package.json'), '{"type":"module"}');
+    await symlink(NODE_MODULES, join(folder, 'node_modules'));
+    for (let next: Edit | undefined = edit; next !== undefined; next = next.alsoEdit) {
+      const { file, find, replace } = next;
+      const path = join(lib, `${file}.js`);
+      const pieces = (await readFile(path, 'utf8')).split(find);
+      if (pieces.length !== 2) throw new Error(`"${find}" is in ${file} ${pieces.length - 1} times, not once`);
+      await writeFile(path, pieces.join(replace));
+    }
+    return use((await import(pathToFileURL(join(folder, `${module}.js`)).href)) as M);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}

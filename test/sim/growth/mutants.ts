@@ -1,0 +1,96 @@
+/**
+ * Mutants of the code that computes how many nodes are needed: copies with a deliberate bug, made by one edit of the compiled
+ * code. Run with its `demand`, each must cause its `violation`.
+ */
+import { type Edit, withEdit } from '../edited.js';
+import type { DemandName } from './demand.js';
+import type { GrowthOutcome } from './run.js';
+
+interface GrowthMutant extends Edit {
+  /** What a cluster with this bug does. */
+  readonly name: string;
+  readonly demand: DemandName;
+  /** How the text of the violation begins. */
+  readonly violation: string;
+}
+
+const LOAD = 'core/scaling/cluster-load';
+
+export const GROWTH_MUTANTS: readonly GrowthMutant[] = [
+  {
+    name: 'grows immediately',
+    file: LOAD,
+    find: 'new SlidingMax(options.riseMs)',
+    replace: 'new SlidingMax(0)',
+    demand: 'stormy day',
+    violation: 'oscillates',
+  },
+  {
+    name: 'shrinks immediately',
+    file: LOAD,
+    find: 'this.#enough = new SlidingMax(options.fallMs)',
+    replace: 'this.#enough = new SlidingMax(0)',
+    demand: 'dips',
+    violation: 'oscillates',
+  },
+  {
+    name: 'leaves no room after shrinking',
+    file: 'core/scaling/needed-nodes',
+    find: 'FILL_AFTER_SHRINKING = 0.8',
+    replace: 'FILL_AFTER_SHRINKING = 1',
+    demand: 'edge',
+    violation: 'oscillates',
+  },
+  {
+    name: 'asks for fewer nodes again while the new ones start',
+    file: LOAD,
+    find: 'this.#lasting = new SlidingMax(options.fallMs)',
+    replace: 'this.#lasting = new SlidingMax(0)',
+    demand: 'flapping',
+    violation: 'oscillates',
+  },
+  {
+    name: 'asks for fewer nodes than copies',
+    file: LOAD,
+    find: 'Math.max(needed, this.#copies)',
+    replace: 'needed',
+    demand: 'spikes',
+    violation: 'fewer nodes than copies',
+  },
+  {
+    name: 'counts only the load of the node that answers',
+    file: LOAD,
+    find: 'const reports = live.flatMap((id) => this.#reports.get(id) ?? []);',
+    replace: 'const reports = [this.#reports.get(this.#self) ?? []].flat();',
+    demand: 'spikes',
+    violation: 'nodes disagree',
+  },
+  {
+    name: 'divides the total load by the number of nodes',
+    file: 'core/scaling/needed-nodes',
+    find: 'total + use[resource], 0) / fill',
+    replace: 'total + use[resource], 0) / uses.length / fill',
+    demand: 'spikes',
+    violation: 'overloaded',
+  },
+];
+
+type RunModule = { runGrowth(seed: number, demand: DemandName): GrowthOutcome };
+
+export async function runGrowthMutants(print: (line: string) => void, only?: string): Promise<boolean> {
+  const chosen = GROWTH_MUTANTS.filter(({ name }) => only === undefined || name === only);
+  if (chosen.length === 0)
+    throw new Error(`no such mutant: ${only}; there are: ${GROWTH_MUTANTS.map((m) => m.name).join(', ')}`);
+  let survivors = 0;
+  for (const mutant of chosen) {
+    const { violations } = await withEdit(mutant, 'test/sim/growth/run', ({ runGrowth }: RunModule) =>
+      runGrowth(1, mutant.demand),
+    );
+    const detected = violations.find((violation) => violation.startsWith(mutant.violation));
+    if (detected === undefined) survivors++;
+    const verdict = detected === undefined ? 'SURVIVED' : 'detected';
+    print(`${verdict}  ${mutant.name}: ${mutant.demand}, ${detected ?? violations.join(', ')}`);
+  }
+  print(survivors === 0 ? `all ${chosen.length} mutants detected` : `${survivors} of ${chosen.length} survived`);
+  return survivors === 0;
+}

@@ -1,0 +1,184 @@
+/**
+ * Mutants of the node, each made by editing the compiled code. The rule named for a mutant must detect it within the given
+ * number of scenarios. Violations of other rules do not count, which shows that this rule works.
+ */
+import { type Edit, withEdit } from '../edited.js';
+import type { CoreClass } from './node-program.js';
+import { type OwnershipRule, runOwnership } from './run.js';
+import { makeOwnershipScenario, type OwnershipProfile, type OwnershipScenario, STUCK_JOINER } from './scenario.js';
+
+export interface OwnershipMutant {
+  readonly name: string;
+  /** File of lib/core, without extension. */
+  readonly file: string;
+  /** Text of the compiled file. Must occur exactly once. */
+  readonly find: string;
+  readonly replace: string;
+  /** Its `file` is relative to lib. */
+  readonly alsoEdit?: Edit;
+  /** The rule that must detect the mutant. */
+  readonly rule: OwnershipRule;
+  /** Random scenarios of this profile, or one scenario written for this mutant. */
+  readonly scenarios: OwnershipProfile | OwnershipScenario;
+  /** Number of scenarios within which the rule must detect the mutant. */
+  readonly runsMax: number;
+}
+
+export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
+  {
+    name: 'dead nodes keep their slots',
+    file: 'placement',
+    find: "live: state !== 'failed'",
+    replace: 'live: true',
+    rule: 'every slot has an owner',
+    scenarios: 'single',
+    runsMax: 10,
+  },
+  {
+    name: 'a death changes the table only after a second',
+    file: 'membership/table-schedule',
+    find: 'const at = atOnce ? now :',
+    replace: 'const at = atOnce ? now + 1_000 :',
+    rule: 'every slot has an owner',
+    scenarios: 'single',
+    runsMax: 10,
+  },
+  {
+    name: 'a closed link does not cause a suspicion',
+    file: 'node',
+    find: 'this.membership.onLinkDown(peer, why, now);',
+    replace: "this.membership.onLinkDown(peer, 'idle', now);",
+    rule: 'every slot has an owner',
+    scenarios: 'single',
+    runsMax: 10,
+  },
+  {
+    name: 'a leave changes the table only after four seconds',
+    file: 'membership/table-schedule',
+    find: 'Math.min(now + this.#quietMs, this.#firstAt + this.#maxMs)',
+    replace: 'now + 4_000',
+    rule: 'every slot has an owner',
+    scenarios: 'churn',
+    runsMax: 40,
+  },
+  {
+    name: 'joining nodes own slots',
+    file: 'placement',
+    find: "record.state === 'joining' && !hasJoined(member)",
+    replace: 'false',
+    rule: 'a newcomer owns nothing',
+    scenarios: 'single',
+    runsMax: 5,
+  },
+  {
+    name: 'a suspected joining node owns slots',
+    file: 'placement',
+    find: "record.state === 'joining' && !hasJoined(member)",
+    replace: "state === 'joining' && !hasJoined(member)",
+    rule: 'a newcomer owns nothing',
+    scenarios: STUCK_JOINER,
+    runsMax: 1,
+  },
+  {
+    name: 'a joining node that must leave becomes draining',
+    file: 'lifecycle',
+    find: 'if (isNewcomer)',
+    replace: 'if (false)',
+    rule: 'a newcomer owns nothing',
+    scenarios: 'churn',
+    runsMax: 40,
+  },
+  {
+    name: 'a joining node does not believe others that a member is dead',
+    file: 'membership/suspicions',
+    find: "return this.#self.record.state === 'joining';",
+    replace: 'return false;',
+    // without this, the node would wait until its own dials to dead nodes fail, and so know of their death
+    alsoEdit: { file: 'core/membership/membership', find: '&& this.#unmet.isWaitOver(now)', replace: '' },
+    rule: 'a newcomer knows the dead',
+    scenarios: 'single',
+    runsMax: 40,
+  },
+  {
+    name: 'a node becomes alive before the handover is complete',
+    file: 'lifecycle',
+    find: 'if (this.#handover.isPrepared || now >= this.#prepareDeadline)',
+    replace: 'if (true)',
+    rule: 'alive only when prepared',
+    scenarios: 'single',
+    runsMax: 5,
+  },
+  {
+    name: 'a node that reaches no other founds a cluster',
+    file: 'membership/founding',
+    find: 'return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);',
+    replace: 'return true;',
+    rule: 'one cluster is founded',
+    scenarios: 'churn',
+    runsMax: 100,
+  },
+  {
+    name: 'a leaving node gives up its slots at once',
+    file: 'placement',
+    find: 'this.#table = this.#build();',
+    replace: 'this.#table = this.#build({ hasLeft: isDraining });',
+    rule: 'a leaving node owns its slots',
+    scenarios: 'churn',
+    runsMax: 40,
+  },
+  {
+    name: 'a node reuses parts of an earlier table for other members',
+    file: 'table/layout',
+    find: 'layout(parameters, members, key) {',
+    replace: 'layout(parameters, members, key) {\n        key = String(members.length);',
+    rule: 'one table in the end',
+    scenarios: 'churn',
+    runsMax: 40,
+  },
+  {
+    name: 'a node serves only the slots that it gets in its first seconds',
+    file: 'channel/takeover',
+    find: 'this.#copies.serve(number);',
+    replace: 'if (now - (this.firstServedAt ??= now) < 4_000) this.#copies.serve(number);',
+    rule: 'one table in the end',
+    scenarios: 'single',
+    runsMax: 10,
+  },
+];
+
+export async function runOwnershipMutants(print: (line: string) => void, only?: string): Promise<boolean> {
+  const chosen = OWNERSHIP_MUTANTS.filter(({ name }) => only === undefined || name === only);
+  if (chosen.length === 0)
+    throw new Error(`no such mutant: ${only}; there are: ${OWNERSHIP_MUTANTS.map((m) => m.name).join(', ')}`);
+  let survivors = 0;
+  for (const mutant of chosen) {
+    const detected = await detect(mutant);
+    if (detected === undefined) survivors++;
+    print(
+      detected === undefined
+        ? `SURVIVED  ${mutant.name}: not detected within ${mutant.runsMax} scenarios (${describeScenarios(mutant)})`
+        : `detected  ${mutant.name}: scenario ${detected.seed} of ${mutant.runsMax} (${describeScenarios(mutant)}), ${detected.what}`,
+    );
+  }
+  print(survivors === 0 ? `all ${chosen.length} mutants detected` : `${survivors} of ${chosen.length} survived`);
+  return survivors === 0;
+}
+
+function scenarioOf({ scenarios }: OwnershipMutant, seed: number): OwnershipScenario {
+  return typeof scenarios === 'string' ? makeOwnershipScenario(seed, scenarios) : scenarios;
+}
+
+function describeScenarios({ scenarios }: OwnershipMutant): string {
+  return typeof scenarios === 'string' ? scenarios : 'its own scenario';
+}
+
+function detect(mutant: OwnershipMutant): Promise<{ seed: number; what: string } | undefined> {
+  const edit = { ...mutant, file: `core/${mutant.file}` };
+  return withEdit(edit, 'lib/core/node', ({ Core }: { Core: CoreClass }) => {
+    for (let seed = 1; seed <= mutant.runsMax; seed++) {
+      const { violations } = runOwnership(scenarioOf(mutant, seed), Core, { onlyRule: mutant.rule });
+      if (violations.length > 0) return { seed, what: `${violations[0]!.rule}: ${violations[0]!.what.slice(0, 140)}` };
+    }
+    return undefined;
+  });
+}

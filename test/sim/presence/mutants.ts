@@ -1,0 +1,161 @@
+/**
+ * Mutants of presence: copies of the product with a deliberate bug, made by editing the compiled code. The rule named for a
+ * mutant must detect it within `runsMax` seeds.
+ */
+import { type Edit, withEdit } from '../edited.js';
+import type { PresenceOutcome, PresenceViolation } from './run.js';
+import { makePresenceScenario, type PresenceProfile, type PresenceScenario } from './scenario.js';
+
+interface PresenceMutant extends Edit {
+  readonly name: string;
+  readonly rule: PresenceViolation['rule'];
+  readonly profile: PresenceProfile;
+  readonly runsMax: number;
+}
+
+export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
+  {
+    name: 'users of a lost node leave immediately',
+    file: 'core/presence/times',
+    find: 'lostMs: 3_000',
+    replace: 'lostMs: 0',
+    rule: 'flicker',
+    profile: 'deaths',
+    runsMax: 5,
+  },
+  {
+    name: 'users of a lost node stay',
+    file: 'core/presence/roster',
+    find: 'this.#sources.delete(node);',
+    replace: 'if (!this.#sources.delete(node) || true) return;',
+    rule: 'wrong list',
+    profile: 'trouble',
+    runsMax: 20,
+  },
+  {
+    name: 'a new owner does not wait for the reports of other nodes',
+    file: 'core/presence/times',
+    find: 'settleMs: 3_000',
+    replace: 'settleMs: 0',
+    rule: 'flicker',
+    profile: 'deaths',
+    runsMax: 20,
+  },
+  {
+    name: 'nodes do not ask a new owner who is present',
+    file: 'core/presence/roster-views',
+    find: 'if (this.#ownerOf(view) !== view.owner)',
+    replace: 'if (false)',
+    alsoEdit: {
+      file: 'core/presence/roster-views',
+      find: "this.#ports.send(owner, { type: 'watch', items });",
+      replace: ';',
+    },
+    rule: 'wrong list',
+    profile: 'moves',
+    runsMax: 10,
+  },
+  {
+    name: 'a lost report of changes is not repaired',
+    file: 'core/presence/roster',
+    find: "if (this.#version !== '' && version !== this.#version)",
+    replace: "if (this.#version !== '' && version === '')",
+    alsoEdit: {
+      file: 'core/presence/roster-views',
+      find: 'else if (!view.onChanges(m))',
+      replace: 'else if (!view.onChanges(m) && false)',
+    },
+    rule: 'wrong list',
+    profile: 'trouble',
+    runsMax: 40,
+  },
+  {
+    name: 'a user with two tabs leaves when the first one is closed',
+    file: 'core/presence/local-readers',
+    find: 'return readers.length === 0;',
+    replace: 'return true;',
+    rule: 'wrong list',
+    profile: 'trouble',
+    runsMax: 20,
+  },
+  {
+    name: 'a new owner does not repeat the events that the app has not accepted',
+    file: 'core/presence/observer',
+    find: 'if (observed.hasCompleteList)',
+    replace: 'if (false)',
+    rule: 'wrong events',
+    profile: 'deaths',
+    runsMax: 10,
+  },
+  {
+    name: 'an event that the app has refused is dropped',
+    file: 'core/presence/event-queue',
+    find: 'OFFERS_MAX = 9',
+    replace: 'OFFERS_MAX = 1',
+    rule: 'wrong events',
+    profile: 'moves',
+    runsMax: 10,
+  },
+  {
+    name: 'after a partition, the owner does not learn what the other side has told the app',
+    file: 'core/presence/observer',
+    find: 'if (!this.#expectedOwners.has(owner))',
+    replace: 'if (false)',
+    rule: 'wrong picture',
+    profile: 'trouble',
+    runsMax: 40,
+  },
+  {
+    name: 'a new owner sends no snapshots',
+    file: 'core/presence/observer',
+    find: 'queue.addSnapshots(this.#toRepair);',
+    replace: ';',
+    rule: 'wrong picture',
+    profile: 'outages',
+    runsMax: 10,
+  },
+  {
+    name: 'a node answers who is present before it knows the other nodes',
+    file: 'core/presence/presence-queries',
+    find: 'if (!this.#ports.hasJoined())',
+    replace: 'if (false)',
+    rule: 'wrong answer',
+    profile: 'moves',
+    runsMax: 10,
+  },
+  {
+    name: "a client's first list is whatever the new owner knows so far",
+    file: 'core/presence/roster-view',
+    find: "#firstList = 'unchecked';",
+    replace: "#firstList = 'good';",
+    rule: 'wrong answer',
+    profile: 'outages',
+    runsMax: 40,
+  },
+];
+
+/** `run.ts` in the copy of the product that has the bug. */
+interface RunModule {
+  runPresence(scenario: PresenceScenario): PresenceOutcome;
+}
+
+export async function runPresenceMutants(print: (line: string) => void, only?: string): Promise<boolean> {
+  const chosen = PRESENCE_MUTANTS.filter(({ name }) => only === undefined || name === only);
+  if (chosen.length === 0) throw new Error(`no such mutant: ${only}`);
+  let survivors = 0;
+  for (const mutant of chosen) {
+    const detected = await withEdit(mutant, 'test/sim/presence/run', (run: RunModule) => detect(mutant, run));
+    if (detected === undefined) survivors++;
+    print(detected === undefined ? `SURVIVED  ${mutant.name}` : `detected  ${mutant.name}: ${detected}`);
+  }
+  return survivors === 0;
+}
+
+function detect({ rule, profile, runsMax }: PresenceMutant, { runPresence }: RunModule): string | undefined {
+  for (let seed = 1; seed <= runsMax; seed++) {
+    const { violations } = runPresence(makePresenceScenario(seed, profile));
+    const violation = violations.find((each) => each.rule === rule);
+    if (violation !== undefined) return `seed ${seed} ${profile}, ${rule}: ${violation.what.slice(0, 140)}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,30 @@
+import { setImmediate as letAvaReport } from 'node:timers/promises';
+import test from 'ava';
+import { PRESENCE_MUTANTS, runPresenceMutants } from './mutants.js';
+import { runPresence } from './run.js';
+import { makePresenceScenario, PRESENCE_PROFILES } from './scenario.js';
+
+/** Number of seeds for each profile. `npm run sim -- presence` runs more. */
+const SEEDS = 4;
+
+for (const profile of PRESENCE_PROFILES) {
+  test.serial(
+    `after faults of the profile "${profile}", all clients and the app see exactly the connected users`,
+    async (t) => {
+      await letAvaReport();
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const { violations, reportedChanges, checkedAnswers } = runPresence(makePresenceScenario(seed, profile));
+        t.deepEqual(violations.slice(0, 3), [], `npm run sim -- presence --seed ${seed} --profile ${profile}`);
+        t.true(reportedChanges > 0);
+        if (profile === 'moves' || profile === 'deaths') t.true(checkedAnswers > 0);
+      }
+    },
+  );
+}
+
+for (const { name } of PRESENCE_MUTANTS) {
+  test.serial(`the simulator detects the mutant: ${name}`, async (t) => {
+    const lines: string[] = [];
+    t.true(await runPresenceMutants((line) => lines.push(line), name), lines.join('\n'));
+  });
+}
