@@ -1,0 +1,101 @@
+/**
+ * Runs long work in slices, so that no turn of the event loop grows with the size of a room, a channel or the history.
+ * The budget counts work instead of time, so a simulated run repeats exactly, and tests can assert it.
+ */
+import { Deque } from './memory/deque.js';
+
+/**
+ * A generator that yields after each step what the step has cost: about the microseconds that it takes on a slow core.
+ * Anything may have changed when it continues. To cancel itself, it returns.
+ */
+export type Work = Iterator<number, void>;
+
+/** A turn spends this much on long work, plus the rest of its last step. */
+export const COST_PER_TURN = 2_000;
+/** Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. */
+const SHARE_OF_TURN = 1 / 4;
+
+export class Slices {
+  readonly #queue = new Deque<Work>();
+  readonly #requestFlush: () => void;
+  readonly #costPerTurn: number;
+  #now = 0;
+  #isStopped = false;
+
+  constructor(requestFlush: () => void, costPerTurn = COST_PER_TURN) {
+    this.#requestFlush = requestFlush;
+    this.#costPerTurn = costPerTurn;
+  }
+
+  /** The time of the slice that is running. */
+  get now(): number {
+    return this.#now;
+  }
+
+  get hasWork(): boolean {
+    return this.#queue.length > 0;
+  }
+
+  /** The work begins at the end of this turn, if the budget allows. */
+  add(work: Work): void {
+    this.#queue.push(work);
+    if (this.#isStopped) this.stop();
+    else this.#requestFlush();
+  }
+
+  /** Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue. */
+  job(begin: () => Iterable<number, void>): () => void {
+    let isUnderWay = false;
+    function* work(): Work {
+      try {
+        yield* begin();
+      } finally {
+        isUnderWay = false;
+      }
+    }
+    return () => {
+      if (isUnderWay) return;
+      isUnderWay = true;
+      this.add(work());
+    };
+  }
+
+  /** For a loop that also awaits I/O: charges a step that it has made, and resolves when it may make the next. */
+  pause(cost: number): Promise<void> {
+    return new Promise((resolve) => {
+      this.add(
+        (function* (): Work {
+          yield cost;
+          resolve();
+        })(),
+      );
+    });
+  }
+
+  /** Runs one slice. Call it once per turn, after everything that somebody waits for has been sent. */
+  run(now: number): void {
+    this.#now = now;
+    for (let left = this.#costPerTurn; left > 0 && this.hasWork; )
+      left -= this.#runFirst(Math.min(left, this.#costPerTurn * SHARE_OF_TURN));
+    if (this.hasWork) this.#requestFlush();
+  }
+
+  /** No more turns will come, so all work, and any that is added later, runs to its end at once. */
+  stop(): void {
+    this.#isStopped = true;
+    while (this.hasWork) this.#runFirst(Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns the cost. */
+  #runFirst(budget: number): number {
+    const work = this.#queue.shift()!;
+    let cost = 0;
+    while (cost < budget) {
+      const step = work.next();
+      if (step.done === true) return cost + 1;
+      cost += step.value;
+    }
+    this.#queue.push(work);
+    return cost;
+  }
+}

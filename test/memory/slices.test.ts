@@ -1,0 +1,80 @@
+import test from 'ava';
+import { COST_PER_TURN, Slices, type Work } from '../../lib/core/slices.js';
+
+function* steps(count: number, cost: number, onStep: () => void): Generator<number, void> {
+  for (let i = 0; i < count; i++) {
+    onStep();
+    yield cost;
+  }
+}
+
+test('a turn does the same amount of work, however much is waiting', (t) => {
+  for (const count of [1_000, 10_000]) {
+    const slices = new Slices(() => undefined);
+    let done = 0;
+    for (let i = 0; i < 3; i++) slices.add(steps(count, 10, () => done++));
+    slices.run(0);
+    t.is(done, COST_PER_TURN / 10);
+    while (slices.hasWork) slices.run(0);
+    t.is(done, 3 * count);
+  }
+});
+
+test('short work ends in its first turn, although long work came before it', (t) => {
+  const slices = new Slices(() => undefined);
+  let done = 0;
+  slices.add(steps(1e6, 1, () => undefined));
+  slices.add(steps(5, 1, () => done++));
+  slices.run(0);
+  t.is(done, 5);
+});
+
+test('asks for turns until no work is left', (t) => {
+  let isRequested = false;
+  const slices = new Slices(() => {
+    isRequested = true;
+  });
+  let done = 0;
+  slices.add(steps(5, COST_PER_TURN, () => done++));
+  for (let turn = 0; isRequested && turn < 100; turn++) {
+    isRequested = false;
+    slices.run(turn);
+  }
+  t.deepEqual([done, isRequested], [5, false]);
+});
+
+test('a job runs once at a time, and can start again when it has ended', (t) => {
+  const slices = new Slices(() => undefined);
+  let done = 0;
+  const start = slices.job(() => steps(2, 1, () => done++));
+  start();
+  start();
+  slices.run(0);
+  t.is(done, 2);
+  start();
+  slices.run(1);
+  t.is(done, 4);
+});
+
+test('a loop that pauses continues only after a turn', async (t) => {
+  const slices = new Slices(() => undefined);
+  let hasContinued = false;
+  const paused = slices.pause(1).then(() => {
+    hasContinued = true;
+  });
+  await Promise.resolve();
+  t.false(hasContinued);
+  slices.run(0);
+  await paused;
+  t.true(hasContinued);
+});
+
+test('after a stop, waiting and later work runs to its end', (t) => {
+  const slices = new Slices(() => undefined);
+  let done = 0;
+  const work = (): Work => steps(3, COST_PER_TURN, () => done++);
+  slices.add(work());
+  slices.stop();
+  slices.add(work());
+  t.is(done, 6);
+});
