@@ -9,9 +9,8 @@ import { pipeline } from 'node:stream/promises';
 import { NewerFormatError, parseHeader } from '../node/store/header.js';
 import { filterHeader } from '../node/store/records.js';
 import { CommandError, EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { formatCount, note, printJson, printLine } from './output.js';
-import { getCluster, nodeUrl, openStream } from './request.js';
+import { type CommonOptions, getCluster, nodeUrl, openStream } from './request.js';
 import { isLive } from './status.js';
 
 export async function runBackup(file: string, options: CommonOptions): Promise<number> {

@@ -1,9 +1,8 @@
 /** `halod delete`: deletes one message of a channel, or its whole history. */
 import { checkArgument } from './arguments.js';
 import { EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { escaped, printJson, printLine } from './output.js';
-import { call, pathOf } from './request.js';
+import { type CommonOptions, call, pathOf } from './request.js';
 
 export async function runDelete(channel: string, id: string | undefined, options: CommonOptions): Promise<number> {
   checkArgument('channel', channel);

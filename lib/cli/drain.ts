@@ -2,9 +2,16 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { CommandError, EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, note, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type ClusterNode, call, getCluster, nodeUrl, openStream } from './request.js';
+import {
+  type ClusterAnswer,
+  type ClusterNode,
+  type CommonOptions,
+  call,
+  getCluster,
+  nodeUrl,
+  openStream,
+} from './request.js';
 
 const STATE_POLL_INTERVAL_MS = 250;
 

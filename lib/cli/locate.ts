@@ -1,9 +1,8 @@
 /** `halod locate`: shows which nodes own a channel and hold its copies, from the table of the node that is asked. */
 import { checkArgument } from './arguments.js';
 import { EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, printJson, printLine } from './output.js';
-import { call, pathOf } from './request.js';
+import { type CommonOptions, call, pathOf } from './request.js';
 
 export interface LocateAnswer {
   readonly channel: string;

@@ -8,9 +8,8 @@ import type { TableMember } from '../core/table/types.js';
 import type { NodeId } from '../wire/ids.js';
 import { LIMITS } from '../wire/limits.js';
 import { EXIT, UsageError } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type ClusterNode, getCluster, nodeUrl } from './request.js';
+import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';
 import { isLive } from './status.js';
 
 interface PlanOptions extends CommonOptions {

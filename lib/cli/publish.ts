@@ -7,9 +7,8 @@ import { LIMITS } from '../wire/limits.js';
 import { checkSize } from '../wire/payload.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
-import { call } from './request.js';
+import { type CommonOptions, call } from './request.js';
 
 export interface StoredMessage {
   readonly id: string;

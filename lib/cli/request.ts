@@ -12,6 +12,11 @@ export interface NodeTarget {
   readonly token?: string | undefined;
 }
 
+/** The options of all commands that call a node. */
+export interface CommonOptions extends NodeTarget {
+  readonly json?: true;
+}
+
 export interface ClusterNode {
   readonly id: string;
   /** Rises with each start of the node. Older versions leave it out. */

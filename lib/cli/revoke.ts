@@ -4,9 +4,8 @@ import { readTime } from '../config/time.js';
 import type { RevokeResult } from '../node/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { escaped, formatCount, printJson, printLine } from './output.js';
-import { call } from './request.js';
+import { type CommonOptions, call } from './request.js';
 
 export function runDisconnect(user: string, options: CommonOptions): Promise<number> {
   checkArgument('user', user);

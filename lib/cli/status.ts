@@ -1,10 +1,9 @@
 /** `halod status`: shows the nodes of a cluster, as one of them sees it. */
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import { EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
 import type { NodeRates } from './rates.js';
-import { type ClusterAnswer, type ClusterNode, getCluster } from './request.js';
+import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;

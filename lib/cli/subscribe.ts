@@ -9,9 +9,8 @@ import { parsePosition } from '../wire/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, note, printJson, printLine } from './output.js';
-import { nodeUrl } from './request.js';
+import { type CommonOptions, nodeUrl } from './request.js';
 
 interface SubscribeOptions extends CommonOptions {
   /** `now`, `start` or a position. */

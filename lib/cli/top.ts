@@ -2,10 +2,9 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { readDurationMs } from './duration.js';
 import { CommandError, EXIT } from './failure.js';
-import type { CommonOptions } from './main.js';
 import { colour, plain, printJson } from './output.js';
 import { type NodeRates, RateReader } from './rates.js';
-import { type ClusterAnswer, getCluster } from './request.js';
+import { type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
 import { formatStatus, isLive } from './status.js';
 
 /** Terminal escape codes. The first two also hide and show the cursor. */

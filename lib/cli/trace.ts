@@ -7,10 +7,9 @@ import { type Client, connect } from '../client/index.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
 import type { LocateAnswer } from './locate.js';
-import type { CommonOptions } from './main.js';
 import { colour, escaped, formatCount, formatTable, note, printJson, printLine } from './output.js';
 import { messageOf, type StoredMessage } from './publish.js';
-import { call, getCluster, nodeUrl, pathOf } from './request.js';
+import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request.js';
 import { isLive } from './status.js';
 
 /** A node that has not delivered the message after this time is shown as "not delivered". */
