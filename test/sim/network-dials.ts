@@ -2,10 +2,10 @@
  * Opens links. A dial takes the round trips of a TCP connection and of the WebSocket handshake. It fails if no process listens
  * or the network is cut. If two processes dial each other, only one link stays.
  */
+
 import type { DialFailure } from '../../lib/core/membership/types.js';
-import { type ProcessLinks, type SimDial, SimLink } from './network-link.js';
 import type { SharedNetwork, Wires } from './network-wires.js';
-import type { Host, SimProcess } from './world.js';
+import { type Host, type ProcessLinks, type SimDial, SimLink, type SimProcess } from './world-hosts.js';
 
 export class Dials {
   readonly #shared: SharedNetwork;

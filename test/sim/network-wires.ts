@@ -3,20 +3,37 @@
  * their order. There are millions of them in a run, so each is one small object without a closure.
  */
 
-import type { SimLink, SimLinkEnd } from './network-link.js';
+import type { Conditions } from './network-conditions.js';
 import type { Counters, NetworkOptions } from './network-options.js';
-import type { DownReason, SimProcess, World } from './world.js';
 import { SimEvent } from './world-event.js';
+import type { DownReason, Host, Route, SimLink, SimLinkEnd, SimProcess } from './world-hosts.js';
 import type { SeededRandom } from './world-random.js';
+import type { Trace } from './world-trace.js';
 
 /** With `lossMode: 'break'`, a link tries to resend at this interval while the network is cut. */
 const RESEND_INTERVAL_MS = 40;
 /** Such a link breaks if the network is cut for this long. */
 const RESEND_TIMEOUT_MS = 30_000;
 
+/** What the network needs of the world. */
+export interface NetworkWorld {
+  readonly now: number;
+  readonly hosts: readonly Host[];
+  readonly routes: ReadonlyMap<string, Route>;
+  readonly conditions: Conditions;
+  readonly trace: Trace;
+  at(time: number, run: () => void): void;
+  add(event: SimEvent): void;
+  start(host: number): void;
+  stop(host: number, how: 'exit' | 'kill' | 'silence'): boolean;
+  wallClockOf(host: number): number;
+  deliver(process: SimProcess, run: () => void): void;
+  scheduleWake(process: SimProcess): void;
+}
+
 /** The part of the network that `Wires` and `Dials` share. */
 export interface SharedNetwork {
-  readonly world: World;
+  readonly world: NetworkWorld;
   readonly options: NetworkOptions;
   readonly random: SeededRandom;
   readonly counters: Counters;

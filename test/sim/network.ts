@@ -3,11 +3,11 @@
  * one end dies, and are silent while the network is cut. Sending a message opens a link if there is none. Faults decide which
  * messages are delayed, lost, duplicated or blocked.
  */
+
 import { Dials } from './network-dials.js';
-import type { SimLink } from './network-link.js';
 import { Counters, type NetworkOptions } from './network-options.js';
-import { type SharedNetwork, Wires } from './network-wires.js';
-import type { DownReason, Host, ProcessPorts, SimProcess, World } from './world.js';
+import { type NetworkWorld, type SharedNetwork, Wires } from './network-wires.js';
+import type { DownReason, Host, ProcessPorts, SimLink, SimProcess } from './world-hosts.js';
 import type { SeededRandom } from './world-random.js';
 
 /** Messages that may wait for a dial. Further ones are lost. */
@@ -17,7 +17,7 @@ const IDLE_CHECK_INTERVAL_MS = 10_000;
 const LOST_AT_KILL_MS = 3;
 
 export class SimNetwork implements SharedNetwork {
-  readonly world: World;
+  readonly world: NetworkWorld;
   readonly options: NetworkOptions;
   readonly random: SeededRandom;
   readonly counters = new Counters();
@@ -26,7 +26,7 @@ export class SimNetwork implements SharedNetwork {
   readonly #wires: Wires;
   readonly #dials: Dials;
 
-  constructor(world: World, options: NetworkOptions, random: SeededRandom) {
+  constructor(world: NetworkWorld, options: NetworkOptions, random: SeededRandom) {
     this.world = world;
     this.options = options;
     this.random = random;

@@ -5,8 +5,9 @@ import { makeMembershipScenario } from './membership/scenario.js';
 import { keepFaults, shrink } from './membership/shrink.js';
 import { Conditions } from './network-conditions.js';
 import { LAN } from './network-options.js';
-import { type ProcessPorts, type Program, World } from './world.js';
+import { World } from './world.js';
 import type { Fault } from './world-faults.js';
+import type { ProcessPorts, Program } from './world-hosts.js';
 import { Queue } from './world-queue.js';
 import { SeededRandom } from './world-random.js';
 

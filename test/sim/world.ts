@@ -2,66 +2,16 @@
  * A simulated world of hosts under virtual time: programs run in processes on hosts, communicate over links, and suffer faults.
  * The same options always give the same run. The world does not look into messages. It checks nothing: checkers are separate.
  */
-import type { DialFailure } from '../../lib/core/membership/types.js';
-import type { Random } from '../../lib/core/random.js';
+
 import { SimNetwork } from './network.js';
 import { Conditions } from './network-conditions.js';
-import type { ProcessLinks } from './network-link.js';
 import type { NetworkOptions } from './network-options.js';
 import { SimEvent } from './world-event.js';
 import { describeFault, endOf, type Fault, type FaultKind, type Trigger } from './world-faults.js';
+import { type Host, type ProgramFactory, type Route, SimProcess } from './world-hosts.js';
 import { Queue } from './world-queue.js';
 import { SeededRandom } from './world-random.js';
 import { Trace } from './world-trace.js';
-
-/**
- * Why a link is down. `closed`: it broke, or the peer's process has ended. `refused`: it could not be opened. `timeout`: the peer
- * did not answer. `idle`: one of the two programs closed it on purpose, or it was unused for too long.
- */
-export type DownReason = 'closed' | 'refused' | 'timeout' | 'idle';
-
-/** The program in a process. All times are those of the process's own monotonic clock, which starts at a random value. */
-export interface Program {
-  /** The id by which peers know it. */
-  readonly id: string;
-  readonly generation: number;
-  start(now: number): void;
-  tick(now: number): void;
-  /** When `tick` must be called next; infinity if there is nothing to do. */
-  nextWakeAt(): number;
-  /** `dialed`: the URL, if this program opened the link without knowing the peer's id. */
-  onLinkUp(peer: string, generation: number, now: number, dialed?: string): void;
-  onLinkDown(peer: string, why: DownReason, now: number): void;
-  onDialFailed(url: string, why: DialFailure, now: number): void;
-  /** Whether to use a link with `peer`, although it was dialled at `url` to reach another process. The default is yes. */
-  belongs?(peer: string, url: string): boolean;
-  onMessage(from: string, message: unknown, now: number): void;
-  onCommand?(command: string, now: number): void;
-  /** The process ends, whatever the reason. Only for checkers, because a killed program would not notice its end. */
-  onStop?(): void;
-}
-
-/** The functions of the world that a program may use. */
-export interface ProcessPorts {
-  readonly host: number;
-  readonly url: string;
-  readonly random: Random;
-  /** The content of the host's disk, which a restart may keep or erase. */
-  readonly disk: Map<string, unknown>;
-  wallNow(): number;
-  /** `url`: where to open a link if there is none to this peer. */
-  send(peer: string, url: string, message: unknown): void;
-  dial(url: string): void;
-  /** Reports an event inside the program, so that a trigger can wait for it. */
-  reportEvent(name: string): void;
-  close(peer: string): void;
-  /** Ends the process and closes its links. */
-  exit(): void;
-  /** Replaces the process with a new one on the same host. */
-  restart(): void;
-}
-
-export type ProgramFactory = (ports: ProcessPorts) => Program;
 
 export interface WorldOptions {
   readonly seed: number;
@@ -71,44 +21,6 @@ export interface WorldOptions {
   readonly faults?: readonly Fault[];
   readonly triggers?: readonly Trigger[];
   readonly onTraceLine?: (line: string) => void;
-}
-
-export class SimProcess {
-  readonly host: number;
-  readonly program: Program;
-  /** The process's own clock minus the time of the world. */
-  readonly clockOffset: number;
-  alive = true;
-  stalledUntil = 0;
-  /** Calls to the program that wait until a stall is over. */
-  readonly inbox: (() => void)[] = [];
-  wakeScheduledAt = Number.POSITIVE_INFINITY;
-  /** Its links and dials; undefined once it has ended. */
-  connections: ProcessLinks | undefined = undefined;
-
-  constructor(host: number, program: Program, offset: number) {
-    this.host = host;
-    this.program = program;
-    this.clockOffset = offset;
-  }
-}
-
-/** `name`: a DNS name with the addresses of all hosts. `balancer`: it picks one. `stranger`: a node that refuses all others. */
-export type Route =
-  | { readonly kind: 'name' | 'balancer'; readonly hosts: readonly number[] }
-  | { readonly kind: 'stranger'; readonly why: 'rejected' | 'incompatible' };
-
-export interface Host {
-  readonly index: number;
-  readonly url: string;
-  process: SimProcess | undefined;
-  /** The host neither sends nor answers anything, as when the power is cut. */
-  silent: boolean;
-  disk: Map<string, unknown>;
-  /** The error of its wall clock. */
-  skewMs: number;
-  /** How often a process was started here. */
-  starts: number;
 }
 
 /** Calls a function at the given time. */

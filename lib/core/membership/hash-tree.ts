@@ -2,23 +2,27 @@
  * Groups members into parts by the top bits of their id hash, and keeps the sum of the state hashes in each part. By these sums,
  * two nodes find the parts in which their views differ, without visiting all members.
  */
-import type { MemberEntry } from './view.js';
 
 /** The members of a leaf, the smallest part whose sum is stored, share this many top bits of their id hash. */
 const LEAF_BITS = 8;
 /** Each part consists of this many smaller ones. */
 const FANOUT = 16;
 
-export class HashTree {
+interface Hashed {
+  readonly idHash: number;
+  readonly stateHash: number;
+}
+
+export class HashTree<Entry extends Hashed> {
   /** The members of each leaf. */
-  readonly #members = new Array<MemberEntry[] | undefined>(1 << LEAF_BITS).fill(undefined);
+  readonly #members = new Array<Entry[] | undefined>(1 << LEAF_BITS).fill(undefined);
   /** The sums of the 16 largest parts (4 bits), then of the 256 leaves (8 bits). */
   readonly #sums = new Int32Array(FANOUT + (1 << LEAF_BITS));
   /** The number of members in each of the 16 largest parts. */
   readonly #counts = new Uint16Array(FANOUT);
 
   /** Does not change the sums: see `addToSums`. */
-  add(entry: MemberEntry): void {
+  add(entry: Entry): void {
     const at = entry.idHash >>> (32 - LEAF_BITS);
     const members = this.#members[at];
     if (members) members.push(entry);
@@ -26,7 +30,7 @@ export class HashTree {
     this.#counts[entry.idHash >>> 28] = (this.#counts[entry.idHash >>> 28] as number) + 1;
   }
 
-  delete(entry: MemberEntry): void {
+  delete(entry: Entry): void {
     const at = entry.idHash >>> (32 - LEAF_BITS);
     const members = this.#members[at];
     const index = members?.indexOf(entry) ?? -1;
@@ -43,10 +47,10 @@ export class HashTree {
   }
 
   /** Members whose id hash begins with the `bits` top bits of `prefix`, in any order. `bits` is a multiple of 4. */
-  membersIn(bits: number, prefix: number): MemberEntry[] {
+  membersIn(bits: number, prefix: number): Entry[] {
     const [from, to] = range(bits, prefix);
     if (bits === LEAF_BITS) return this.#members[from]?.slice() ?? [];
-    const found: MemberEntry[] = [];
+    const found: Entry[] = [];
     for (let at = from; at < to; at++)
       for (const entry of this.#members[at] ?? [])
         if (bits < LEAF_BITS || (entry.idHash ^ prefix) >>> (32 - bits) === 0) found.push(entry);

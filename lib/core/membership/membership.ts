@@ -65,7 +65,7 @@ export class Membership {
       },
       onTableChange: (atOnce: boolean) => this.#tableSchedule.onChange(this.#now, atOnce),
     };
-    this.#view = new MembershipView(events, ports.index);
+    this.#view = new MembershipView(events);
     const send = (to: NodeId, message: MembershipMessage) => this.#send(to, message);
     const { random } = ports;
     this.#gossip = new Gossip(options.timing, {

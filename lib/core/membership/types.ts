@@ -2,7 +2,6 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { Claim, MemberRecord, MembershipMessage, SignedState } from '../../wire/membership.js';
 import type { Random } from '../random.js';
-import type { MemberIndex } from './view.js';
 
 /** The member's own state, unless other nodes' claims override it. Members that are `forgotten` are no longer listed. */
 export type MemberState = SignedState | 'suspect' | 'failed' | 'forgotten';
@@ -45,8 +44,6 @@ export interface MembershipPorts {
   /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
   readonly random: Random;
-  /** Finds members by id; a map by default. The simulator has thousands of views and uses one that fits into the CPU cache. */
-  readonly index?: MemberIndex;
   /** The view changed. Called at most once per input. */
   onViewChange(): void;
   /**

@@ -80,22 +80,15 @@ export interface ViewEvents {
   onTableChange(atOnce: boolean): void;
 }
 
-/** Finds members by id. */
-export interface MemberIndex {
-  get(id: NodeId): MemberEntry | undefined;
-  set(id: NodeId, entry: MemberEntry): unknown;
-  delete(id: NodeId): unknown;
-}
-
 export class MembershipView {
   /** In id order, without the members that were added since `entries` was last read. */
   readonly #entries: MemberEntry[] = [];
   #unsorted: MemberEntry[] = [];
   readonly tombstones = new Map<NodeId, Tombstone>();
   readonly suspects = new Set<MemberEntry>();
-  readonly #byId: MemberIndex;
+  readonly #byId = new Map<NodeId, MemberEntry>();
   /** Finds the members in which two nodes' views differ. */
-  readonly hashTree = new HashTree();
+  readonly hashTree = new HashTree<MemberEntry>();
   readonly #events: ViewEvents;
   /** The two halves of the digest. */
   #high = 0;
@@ -110,9 +103,8 @@ export class MembershipView {
   stateChanges = 0;
   #provisionedCount = 0;
 
-  constructor(events: ViewEvents, index: MemberIndex = new Map()) {
+  constructor(events: ViewEvents) {
     this.#events = events;
-    this.#byId = index;
   }
 
   get(id: NodeId): MemberEntry | undefined {

@@ -12,7 +12,7 @@ import { CLOSED_ABNORMALLY } from '../../../lib/wire/errors.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
 import type { Presence } from '../../../lib/wire/queries.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
-import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import type { StreamMessage } from './node-program.js';
 
 export interface ClientPlan {

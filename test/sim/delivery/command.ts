@@ -3,13 +3,15 @@
  * the sweep finds out which faults are enough for that, prints the command that replays them, and ends. With `--all` it
  * continues, and lists the broken rules at the end. A sweep also fails if something that it must cover never happened.
  */
+
 import { createHash } from 'node:crypto';
 import type { SimOptions } from '../membership/command.js';
 import { describeFault } from '../world-faults.js';
 import { runDeliveryMutants } from './mutants.js';
-import { type DeliveryOutcome, type DeliveryViolation, runDelivery } from './run.js';
-import { DELIVERY_PROFILES, type DeliveryProfile, type DeliveryScenario, makeDeliveryScenario } from './scenario.js';
+import { type DeliveryOutcome, runDelivery } from './run.js';
+import { DELIVERY_PROFILES, type DeliveryProfile, makeDeliveryScenario } from './scenario.js';
 import { runScenarios } from './scenarios/all.js';
+import type { DeliveryScenario, DeliveryViolation } from './types.js';
 
 /** A sweep over all profiles with at least this many runs must include everything in `MUST_HAPPEN`. */
 const MUST_HAPPEN_RUNS_MIN = 100;

@@ -2,12 +2,13 @@
  * Scenarios in which many clients write to the same few channels, which are usually at the limit of their history. Half of all
  * messages have an id chosen by the application. Each profile has its own kind of fault.
  */
+
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import type { Fault } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';
 import { FAULTS_START_MS, noise } from './random-faults.js';
-import type { DeliveryScenario } from './scenario.js';
+import type { DeliveryScenario } from './types.js';
 
 export const CROWDED_PROFILES = [
   'crowded',

@@ -1,6 +1,7 @@
 /** The journal of a simulated node, on the disk of its host. */
+
 import type { JournalPort } from '../../../lib/core/channel/ports.js';
-import type { ProcessPorts } from '../world.js';
+import type { ProcessPorts } from '../world-hosts.js';
 
 /** The journal's files, oldest first, each a list of records. */
 export function journalFilesOn({ disk }: ProcessPorts): Uint8Array[][] {

@@ -2,13 +2,15 @@
  * Asks nodes for the history of channels, as apps do over HTTP, and records the answers for the checkers: right after publishes
  * until the first fault, and at the end of the run on every node.
  */
+
 import { historyPlace } from '../../../lib/wire/after.js';
 import { LIMITS } from '../../../lib/wire/limits.js';
 import type { HistoryBody } from '../checkers/history.js';
 import { LAN } from '../network-options.js';
-import type { SimProcess, World } from '../world.js';
+import type { World } from '../world.js';
+import type { SimProcess } from '../world-hosts.js';
 import { DeliveryNodeProgram, type HistoryCallback } from './node-program.js';
-import type { DeliveryScenario } from './scenario.js';
+import type { DeliveryScenario } from './types.js';
 
 type Listing = Extract<HistoryBody, { kind: 'listed' }>;
 

@@ -20,7 +20,7 @@ import type { NodeId } from '../../../lib/wire/ids.js';
 import { formatPosition } from '../../../lib/wire/position.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';
-import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import { type CallMessage, HttpCalls } from './calls.js';
 import { journalFilesOn, journalOn } from './disk.js';
 import { Inspection, type Removal } from './inspection.js';

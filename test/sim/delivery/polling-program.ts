@@ -3,10 +3,11 @@
  * sometimes at another node, and publishes messages, usually with an id. It repeats a publish until it gets a final answer. It
  * remembers only its position, not the messages, so it cannot recognise a message that comes again from another log.
  */
+
 import type { WireMessage } from '../../../lib/wire/client.js';
 import { hasContent } from '../../../lib/wire/message-kind.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
-import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import type { CallAnswer, CallMessage, HttpPollCall, HttpPublishCall } from './calls.js';
 import { type ClientPlan, type ClientWorld, FIRST_PUBLISH_DELAY_MS } from './client-program.js';
 

@@ -1,8 +1,9 @@
 /** Checks that nodes and clients have recovered, some time after the last fault. */
-import type { Program, SimProcess, World } from '../world.js';
+
+import type { World } from '../world.js';
+import type { Program, SimProcess } from '../world-hosts.js';
 import { DeliveryNodeProgram } from './node-program.js';
-import type { DeliveryViolation } from './run.js';
-import type { DeliveryScenario } from './scenario.js';
+import type { DeliveryScenario, DeliveryViolation } from './types.js';
 
 /** What every program of a simulated client reports. */
 interface Client extends Program {

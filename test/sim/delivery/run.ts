@@ -2,27 +2,25 @@
  * Runs one delivery scenario with the real node core and client core. First there are faults. Then all faults end, and
  * nodes that are down start again. Once the cluster has had time to recover, its state and the recorded history are checked.
  */
+
 import { TIMINGS } from '../../../lib/core/membership/options.js';
 import { decodeFrame } from '../../../lib/core/peer-outbox.js';
 import { type CheckOptions, HistoryChecker } from '../checkers/checker.js';
 import type { HistoryBody, HistoryEvent } from '../checkers/history.js';
 import type { HistoryCounts } from '../checkers/verdict.js';
 import { LAN } from '../network-options.js';
-import { type ProcessPorts, type Program, World } from '../world.js';
+import { World } from '../world.js';
+import type { ProcessPorts, Program } from '../world-hosts.js';
 import type { CallMessage } from './calls.js';
 import { type ClientPlan, ClientProgram, type ClientWorld } from './client-program.js';
 import { HistoryReads } from './history-reads.js';
 import { DeliveryNodeProgram, nameOf, type StreamMessage } from './node-program.js';
 import { PollingProgram } from './polling-program.js';
 import { checkRecovery } from './recovery.js';
-import { CLIENTS_START_MS, type DeliveryScenario } from './scenario.js';
+import { CLIENTS_START_MS } from './scenario.js';
 import { StreamProgram } from './stream-program.js';
+import type { DeliveryScenario, DeliveryViolation } from './types.js';
 import { VISITED_PREFIX, Visitors } from './visitors.js';
-
-export interface DeliveryViolation {
-  readonly rule: string;
-  readonly what: string;
-}
 
 export interface DeliveryOutcome {
   readonly scenario: DeliveryScenario;

@@ -3,8 +3,9 @@
  * its own kind of random faults, because many faults at once hide bugs: partitions and pauses create additional copies, which
  * mask a loss. Nodes without a journal get time to restore all copies between two kills, so no acknowledged message may be lost.
  */
+
 import { CLIENT_LIMITS } from '../../../lib/client/core/limits.js';
-import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../lib/core/channel/options.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import type { Fault, Trigger } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';
@@ -21,6 +22,7 @@ import {
   slotMoves,
   splits,
 } from './random-faults.js';
+import type { DeliveryScenario } from './types.js';
 
 export const DELIVERY_PROFILES = [
   ...CROWDED_PROFILES,
@@ -36,31 +38,6 @@ export const DELIVERY_PROFILES = [
   'arrivals',
 ] as const;
 export type DeliveryProfile = (typeof DELIVERY_PROFILES)[number];
-
-export interface DeliveryScenario {
-  readonly seed: number;
-  readonly profile: string;
-  /** Hosts 0 to nodes − 1 run nodes, the others clients. */
-  readonly nodes: number;
-  readonly slots: number;
-  readonly channels: ChannelsOptions;
-  readonly clients: readonly ClientPlan[];
-  readonly faults: readonly Fault[];
-  readonly triggers: readonly Trigger[];
-  readonly faultsEndAt: number;
-  /** The system must have recovered this long after `faultsEndAt`. Most runs are checked sooner, see run.ts. */
-  readonly recoveryMs: number;
-  /** Set if every publish must be answered within this time, whatever happens. */
-  readonly answerWithinMs?: number;
-  /** Retention removes messages during the run, so gaps are expected. */
-  readonly expectsGaps: boolean;
-  /** Nodes keep a journal, which survives restarts. */
-  readonly journal?: boolean;
-  /** Single frames to clients may be lost, while the connection stays open. */
-  readonly losesFrames?: boolean;
-  /** Set if readers arrive throughout the run (visitors.ts). Their channels are written until this time. */
-  readonly visitorsWriteUntil?: number;
-}
 
 /** Clients start one after the other from this time on, when all nodes have started. */
 export const CLIENTS_START_MS = 400;

@@ -2,10 +2,11 @@
  * A simulated reader without halod's client library. It has one long connection to any node, even one that does not own the
  * channels. The reader only remembers its positions. When the connection ends, it resumes from them at another node.
  */
+
 import type { ClientMessage, ServerMessage, WireMessage } from '../../../lib/wire/client.js';
 import { hasContent } from '../../../lib/wire/message-kind.js';
 import { entryOf } from '../checkers/history.js';
-import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import type { ClientPlan, ClientWorld } from './client-program.js';
 import type { StreamMessage } from './node-program.js';
 

@@ -1,4 +1,5 @@
 /** An app that writes short channels to their end, and readers that arrive at any node at any moment: see checkers/arrivals.ts. */
+
 import type { SessionHandle } from '../../../lib/core/api.js';
 import type { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
@@ -6,11 +7,12 @@ import type { SessionSink } from '../../../lib/core/session/types.js';
 import { type AppendResult, type Entry, isVisible } from '../../../lib/wire/entry.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
 import { ARRIVAL_STARTS, Arrival, CHANNEL_SCRIPTS, type ChannelScript } from '../checkers/arrivals.js';
-import type { SimProcess, World } from '../world.js';
+import type { World } from '../world.js';
+import type { SimProcess } from '../world-hosts.js';
 import { SeededRandom } from '../world-random.js';
 import { DeliveryNodeProgram } from './node-program.js';
-import type { DeliveryViolation } from './run.js';
-import { CLIENTS_START_MS, type DeliveryScenario } from './scenario.js';
+import { CLIENTS_START_MS } from './scenario.js';
+import type { DeliveryScenario, DeliveryViolation } from './types.js';
 
 /** The other checkers know nothing of these channels. */
 export const VISITED_PREFIX = 'story:';

@@ -1,7 +1,8 @@
 /** Stores on the simulated disk which members a node knows, so that it finds them again after a restart. */
+
 import type { NodePorts } from '../../../lib/core/api.js';
 import { decodeSavedMembership, encodeSavedMembership } from '../../../lib/core/membership/memory.js';
-import type { ProcessPorts } from '../world.js';
+import type { ProcessPorts } from '../world-hosts.js';
 
 export function savedMembershipOn({ disk }: ProcessPorts): NonNullable<NodePorts['savedMembership']> {
   return {

@@ -17,9 +17,8 @@ import {
   type MemberRecord,
   type MembershipMessage,
 } from '../../../lib/wire/membership.js';
-import type { ProcessPorts, Program } from '../world.js';
+import type { ProcessPorts, Program } from '../world-hosts.js';
 import { FRAME_HEADER_BYTES, sizeOfMessage } from './codec-size.js';
-import { DenseIndex } from './dense-index.js';
 
 /** The class under test, or a mutant of it. */
 export type MembershipClass = new (options: MembershipOptions, ports: MembershipPorts) => Membership;
@@ -175,7 +174,6 @@ export class MemberProgram implements Program {
         verify: verifyFakeSignature,
         nodeIdOf: idOfKey,
         random: ports.random,
-        index: new DenseIndex(),
         onViewChange: () => undefined,
         onSuperseded: (generation) => this.#onSuperseded(generation),
         onTransition: (id, from, to, record, because) =>

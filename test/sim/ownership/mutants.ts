@@ -2,9 +2,11 @@
  * Mutants of the node, each made by editing the compiled code. The rule named for a mutant must detect it within the given
  * number of scenarios. Violations of other rules do not count, which shows that this rule works.
  */
+
 import { type Edit, withEdit } from '../edited.js';
 import type { CoreClass } from './node-program.js';
-import { type OwnershipRule, runOwnership } from './run.js';
+import type { OwnershipRule } from './ownership-rules.js';
+import { runOwnership } from './run.js';
 import { makeOwnershipScenario, type OwnershipProfile, type OwnershipScenario, STUCK_JOINER } from './scenario.js';
 
 export interface OwnershipMutant {

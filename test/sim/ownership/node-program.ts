@@ -15,7 +15,7 @@ import type { TableParameters } from '../../../lib/core/table/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';
-import type { DownReason, ProcessPorts, Program } from '../world.js';
+import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 
 export type CoreClass = new (options: CoreOptions, ports: NodePorts) => Core;
 

@@ -12,8 +12,20 @@ import { tableMembers } from './agreement.js';
 import { DIAL_TIMEOUT_MS } from './bounds.js';
 import type { NodeProgram, NodeProgramListener } from './node-program.js';
 import type { SlotOutages } from './outages.js';
-import type { OwnershipRule } from './run.js';
 import type { GroundTruth } from './truth.js';
+
+export type OwnershipRule =
+  | 'a newcomer owns nothing'
+  | 'a newcomer knows the dead'
+  | 'alive only when prepared'
+  | 'one cluster is founded'
+  | 'a leaving node owns its slots'
+  | 'the table follows the view'
+  | 'every slot has an owner'
+  | 'one table in the end'
+  | 'the table stays'
+  | 'no frame is refused'
+  | 'no crash';
 
 /** Once the other nodes have known of a death for this long, a newcomer must know of it too. */
 const DEATH_KNOWN_AFTER_MS = 1_000;

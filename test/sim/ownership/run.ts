@@ -11,22 +11,9 @@ import { SeededRandom } from '../world-random.js';
 import { findDisagreement } from './agreement.js';
 import { type CoreClass, NodeProgram } from './node-program.js';
 import { type MeasuredOutage, SlotOutages } from './outages.js';
-import { OwnershipRules } from './ownership-rules.js';
+import { type OwnershipRule, OwnershipRules } from './ownership-rules.js';
 import type { OwnershipScenario } from './scenario.js';
 import { GroundTruth } from './truth.js';
-
-export type OwnershipRule =
-  | 'a newcomer owns nothing'
-  | 'a newcomer knows the dead'
-  | 'alive only when prepared'
-  | 'one cluster is founded'
-  | 'a leaving node owns its slots'
-  | 'the table follows the view'
-  | 'every slot has an owner'
-  | 'one table in the end'
-  | 'the table stays'
-  | 'no frame is refused'
-  | 'no crash';
 
 export interface OwnershipViolation {
   readonly rule: OwnershipRule;

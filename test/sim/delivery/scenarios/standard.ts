@@ -2,6 +2,7 @@
  * Building blocks for scripted scenarios: the standard clients, the owner of a channel, and counts from a run's history. Which
  * node owns a channel depends only on the host numbers, so a script knows it before the run.
  */
+
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../../../lib/core/channel/options.js';
 import { buildTable } from '../../../../lib/core/table/table.js';
 import type { TableMember } from '../../../../lib/core/table/types.js';
@@ -10,7 +11,7 @@ import { idOfNumber } from '../../membership/member-program.js';
 import type { Fault, Trigger } from '../../world-faults.js';
 import type { ClientPlan } from '../client-program.js';
 import type { DeliveryOutcome } from '../run.js';
-import type { DeliveryScenario } from '../scenario.js';
+import type { DeliveryScenario } from '../types.js';
 
 export interface ScriptedScenario {
   /** What happens, in one sentence. */
