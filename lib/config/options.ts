@@ -1,6 +1,6 @@
 /**
  * Every option of a node, in one table: its name, its default, what it means and what it accepts.
- * Flags, environment, config file, `createNode` and REFERENCE.md are all derived from or tested against this table.
+ * Flags, environment, config file, `createNode` and docs/options.md are all derived from this table.
  * Each option is `--name` on the command line, `HALOD_NAME` in the environment and `name` in a config file.
  */
 import { LIMITS } from '../wire/limits.js';
@@ -216,7 +216,7 @@ export const OPTIONS: readonly OptionSpec[] = [
    * To keep the nodes balanced, a join moves about 0.5·√slots more slots than strictly needed. The more slots there are, the
    * smaller the share of users that this surplus moves. The goal is that a join moves at most 1.05 × the strictly needed slots
    * with up to 8 nodes, and 1.15 × with up to 32. 4,096 slots miss this goal; 16,384 meet it, with a table of 32 KB (see
-   * bench/results/table.md).
+   * docs/performance.md).
    */
   option('slots', {
     name: 'slots',

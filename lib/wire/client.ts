@@ -1,5 +1,5 @@
 /**
- * Every message between a node and its clients over WebSocket, as types; PROTOCOL.md says what they mean.
+ * Every message between a node and its clients over WebSocket, as types; docs/protocol.md says what they mean.
  * In `halod.v1.json` a frame is one JSON object or an array of them; in `halod.v1.msgpack` the same objects in
  * MessagePack, where data may also be bytes. SSE and NDJSON carry the server's messages in their own framing.
  * Unknown fields are ignored, so that both sides can be upgraded one after the other. Unknown types are an error.

@@ -1,4 +1,4 @@
-/** What each error code means, for people. Tests check that the tables in REFERENCE.md and PROTOCOL.md say the same. */
+/** What each error code means, for people. `npm run docs` copies it to docs/errors.md. */
 import { ERRORS, type ErrorCode, HalodError } from './errors.js';
 
 export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {

@@ -1,11 +1,11 @@
-/** The dashboard and the alert rules in `examples` agree with the table of metrics in OPERATIONS.md. */
+/** The dashboard and the alert rules in `examples` agree with the table of metrics in docs/metrics.md. */
 import { readFile } from 'node:fs/promises';
 import test from 'ava';
 import { alertRules, dashboard, readMetrics } from '../../examples/deploy/monitoring/generate.js';
 import { METRIC_NAMES } from '../../lib/node/http/metrics.js';
 
-const HINT = 'generate the file again: npm run build && node dist/examples/deploy/monitoring/generate.js';
-const metrics = readMetrics(await readFile('lib/node/OPERATIONS.md', 'utf8'));
+const HINT = 'generate the file again: npm run docs';
+const metrics = readMetrics(await readFile('docs/metrics.md', 'utf8'));
 
 test('the table describes every metric, and the dashboard has a panel for each', async (t) => {
   t.deepEqual(metrics.map(({ name }) => name).sort(), [...METRIC_NAMES].sort());

@@ -1,6 +1,6 @@
 /** The package's types compile in an app that also checks the types of its libraries, because it does not set `skipLibCheck`. */
 import { execFile } from 'node:child_process';
-import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -48,9 +48,7 @@ test.serial(
     // @ts-expect-error the text is missing
     await room.publish({});
   `;
-    const reference = await readFile(join(ROOT, 'lib/REFERENCE.md'), 'utf8');
-    const reactExample = /```tsx\n(.*?)```/s.exec(reference)![1]!;
-    t.is(await compileErrors(t, [code, reactExample], 'es2023,dom', ['@types/react', 'csstype']), '');
+    t.is(await compileErrors(t, [code, `import 'halod/react';`], 'es2023,dom', ['@types/react', 'csstype']), '');
   },
 );
 
@@ -65,31 +63,4 @@ test.serial('an app server with an embedded halod node needs only the types of N
     await node.close();
   `;
   t.is(await compileErrors(t, [code], 'es2023', ['@types/node', 'undici-types']), '');
-});
-
-/** Declarations that the examples in COMING-FROM.md assume. */
-const GIVEN = `
-  import type { Server } from 'node:http';
-  import type { Middleware, Node } from 'halod';
-  import type { Subscription } from 'halod/client';
-  declare global {
-    const server: Server;
-    const session: Middleware;
-    const url: string;
-    const node: Node;
-    const room: Subscription<string>;
-    function isMember(user: string, room: string): Promise<boolean>;
-    function getToken(): Promise<string>;
-    function show(...shown: unknown[]): void;
-    function hello(user: string): void;
-    function bye(user: string): void;
-  }
-`;
-
-test.serial('the examples in COMING-FROM.md compile', async (t) => {
-  const page = await readFile(join(ROOT, 'lib/COMING-FROM.md'), 'utf8');
-  const blocks = Array.from(page.matchAll(/```ts\n(.*?)```/gs), ([, code]) => code!);
-  t.true(blocks.length > 5);
-  const files = blocks.map((code) => `${code}\nexport {};`);
-  t.is(await compileErrors(t, [GIVEN, ...files], 'es2023,dom', ['@types/node', 'undici-types']), '');
 });

@@ -1,4 +1,4 @@
-/** Tests for bugs of other projects, with the numbers from lib/core/membership/README.md. Number 26 is tested in test/table. */
+/** Tests for bugs of other projects, with the numbers from docs/design/membership.md. Number 26 is tested in test/table. */
 import test from 'ava';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { LIMITS } from '../../lib/wire/limits.js';

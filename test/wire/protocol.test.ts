@@ -1,13 +1,11 @@
-/** Checks that PROTOCOL.md agrees with the code. */
+/** Checks that docs/protocol.md agrees with the code. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import test from 'ava';
-import { ERROR_MEANINGS } from '../../lib/wire/error-meanings.js';
-import { CLOSE, ERRORS, type ErrorCode } from '../../lib/wire/errors.js';
 import { slotOf } from '../../lib/wire/slot.js';
 import { ROOT } from '../architecture/sources.js';
 
-const page = await readFile(join(ROOT, 'lib/wire/PROTOCOL.md'), 'utf8');
+const page = await readFile(join(ROOT, 'docs/protocol.md'), 'utf8');
 
 function rowsBelow(heading: string): string[][] {
   const section = page.split(`\n${heading}\n`)[1]!.split(/\n#/)[0]!;
@@ -15,22 +13,6 @@ function rowsBelow(heading: string): string[][] {
   // without the names of the columns
   return rows.slice(1).map((line) => line.slice(2, -2).split(' | '));
 }
-
-test('the table of errors matches the code', (t) => {
-  const expected = Object.entries(ERRORS).map(([code, { status, retry }]) => {
-    return [`\`${code}\``, String(status), retry ? 'yes' : 'no', ERROR_MEANINGS[code as ErrorCode]];
-  });
-  t.deepEqual(rowsBelow('## Errors'), expected);
-});
-
-test('every close code that halod defines is explained', (t) => {
-  // lower codes are defined by the WebSocket protocol
-  const ownCodes = Object.values(CLOSE).filter((code) => code >= 4_000);
-  t.deepEqual(
-    rowsBelow('### Close codes').map(([code]) => Number(code)),
-    ownCodes,
-  );
-});
 
 test('the slots of the example channels are those that the code computes', (t) => {
   for (const [channel, slotIn1024, slotIn16384] of rowsBelow('## Which node owns a channel')) {

@@ -10,29 +10,29 @@ groups:
         expr: "max(halod_members{state=\"failed\"}) > 0"
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "halod_members: nodes as this one sees them. Investigate when any are failed, or nodes disagree for longer than a minute"}
+        annotations: {summary: "halod_members: Nodes of the cluster as this node sees them, by state. Investigate when any are failed, or nodes disagree for longer than a minute"}
       - alert: HalodUnderReplicated
         expr: "min_over_time(halod_under_replicated[2m]) > 0"
         for: 3m
         labels: {severity: critical}
-        annotations: {summary: "halod_under_replicated: messages in slots of this node that fewer than --acks nodes have confirmed. Investigate when above 0 for minutes: a crash now could lose them"}
+        annotations: {summary: "halod_under_replicated: Messages that fewer nodes than --acks have confirmed, in slots of this node. Investigate when above 0 for minutes: a crash now could lose them"}
       - alert: HalodTwoOwners
         expr: "increase(halod_two_owners_total[1m]) > 0"
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_two_owners_total: batches from another node that believed it owned a slot of this node. Investigate when it grows for minutes: nodes disagree about the members"}
+        annotations: {summary: "halod_two_owners_total: Batches from another node that believed it owned a slot of this node. Investigate when it grows for minutes: nodes disagree about the members"}
       - alert: HalodGaps
         expr: "sum(increase(halod_gaps_total[10m])) > 0"
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "halod_gaps_total: gaps reported to readers, in slots of this node. Investigate when it grows: readers are away for longer than history is kept"}
+        annotations: {summary: "halod_gaps_total: Gaps reported to readers, in slots of this node. Investigate when it grows: readers are away for longer than history is kept"}
       - alert: HalodInternalError
         expr: "increase(halod_internal_errors_total[10m]) > 0"
         for: 0m
         labels: {severity: warning}
-        annotations: {summary: "halod_internal_errors_total: unexpected errors. Each closed the connection whose input caused it, and was logged to stderr with its stack. Investigate when it is above 0: please report the stack"}
+        annotations: {summary: "halod_internal_errors_total: Unexpected errors, each of which closed a connection. Investigate when it is above 0: please report the stack"}
       - alert: HalodDiskSlow
         expr: "halod_disk_sync_seconds > 1"
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "halod_disk_sync_seconds: duration of the last fsync. Investigate when above 1: the disk is too slow, and a power failure loses more than a second"}
+        annotations: {summary: "halod_disk_sync_seconds: Duration of the last fsync. Investigate when above 1: the disk is too slow, and a power failure loses more than a second"}

@@ -1,7 +1,6 @@
 /**
- * Generates the Grafana dashboard and the alert rules from the table of metrics in OPERATIONS.md. Each metric gets a panel,
- * and each alert repeats the description of its metric. Run this after changing the table:
- * npm run build && node dist/examples/deploy/monitoring/generate.js
+ * Generates the Grafana dashboard and the alert rules from the table of metrics in docs/metrics.md. Each metric gets a panel,
+ * and each alert repeats the description of its metric. `npm run docs` runs this.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -130,7 +129,7 @@ export function alertRules(metrics: readonly Metric[]): string {
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   const folder = fileURLToPath(new URL('../../../../examples/deploy/monitoring/', import.meta.url));
-  const metrics = readMetrics(await readFile(`${folder}../../../lib/node/OPERATIONS.md`, 'utf8'));
+  const metrics = readMetrics(await readFile(`${folder}../../../docs/metrics.md`, 'utf8'));
   await writeFile(`${folder}dashboard.json`, dashboard(metrics));
   await writeFile(`${folder}alerts.yaml`, alertRules(metrics));
 }

@@ -1,4 +1,4 @@
-/** The limits and timeouts of the client library. SPEC.md quotes them. */
+/** The limits and timeouts of the client library. docs/client-rules.md quotes them. */
 
 /** The time of an event that is not scheduled. */
 export const NEVER = Number.POSITIVE_INFINITY;

@@ -1,5 +1,5 @@
 /**
- * All channels that a node holds, as the owner of their slot or as a copy. The rules R1 to R4 (README.md) are enforced only in
+ * All channels that a node holds, as the owner of their slot or as a copy. The rules R1 to R4 (docs/design/channels.md) are enforced only in
  * this folder. Each call stores entries immediately, but only queues what peers and readers will get. At the end of a turn,
  * `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
  */

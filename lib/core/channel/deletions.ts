@@ -1,4 +1,4 @@
-/** Erases the data of deleted messages. A deletion is an entry too. README.md explains why a deleted message cannot come back. */
+/** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
 import { messageIdOf } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { Channel } from './channel.js';

@@ -1,6 +1,6 @@
 /**
  * Delivers committed entries to readers, and answers publishers. The entries of a channel are delivered in order ("One order" in
- * README.md), so one that is not committed yet holds up those after it. An entry that arrives late, as after a partition, is
+ * docs/design/channels.md), so one that is not committed yet holds up those after it. An entry that arrives late, as after a partition, is
  * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
  */
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';

@@ -1,5 +1,5 @@
 /**
- * One log of a slot, as this node holds it. Only the process that began the log appends to it (rule R1 in README.md), so its
+ * One log of a slot, as this node holds it. Only the process that began the log appends to it (rule R1 in docs/design/channels.md), so its
  * entries are numbered without holes, and the copies of two nodes never conflict. This node holds all entries up to `end`,
  * except for those that retention removed.
  */

@@ -1,6 +1,6 @@
 /**
  * Accepts publishes to the slots that this node owns. It appends each message to the log of this process, unless the channel
- * already has it. Of a publisher's numbered messages (`seq` > 0), n is accepted only after n − 1 (R4 in README.md).
+ * already has it. Of a publisher's numbered messages (`seq` > 0), n is accepted only after n − 1 (R4 in docs/design/channels.md).
  */
 import { S_MAX, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';

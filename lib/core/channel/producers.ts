@@ -1,6 +1,6 @@
 /**
  * Remembers the producers that number their messages in a channel, as Kafka does for idempotent producers. So the owner
- * recognises repeated messages, and refuses those that skip a number (R4 in README.md). A single producer needs no map.
+ * recognises repeated messages, and refuses those that skip a number (R4 in docs/design/channels.md). A single producer needs no map.
  */
 
 /** What is remembered of one publisher session in one channel. */

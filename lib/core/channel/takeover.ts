@@ -1,7 +1,7 @@
 /**
  * Takes over the slots that this node gains. Any node may hold a copy, so this node asks all others, and serves the slots when
  * all have answered, or after a short time. Missing answers lose nothing, because every node also sends what it holds to the node
- * that it considers the owner (rule R3 in README.md). Asking only makes refused publishes and waiting readers rarer.
+ * that it considers the owner (rule R3 in docs/design/channels.md). Asking only makes refused publishes and waiting readers rarer.
  */
 import type { Slot } from '../../wire/ids.js';
 import type { HeldLog } from '../../wire/replication.js';

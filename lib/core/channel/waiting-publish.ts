@@ -10,7 +10,7 @@ import type { SlotLog } from './log.js';
 export interface WaitingPublish {
   readonly request: AppendRequest;
   readonly channel: Channel;
-  /** The message is entry `s` of this log. `stamp` is its place in the order of the channel (README.md). */
+  /** The message is entry `s` of this log. `stamp` is its place in the order of the channel (docs/design/channels.md). */
   readonly log: SlotLog;
   readonly s: number;
   readonly stamp: number;

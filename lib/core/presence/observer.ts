@@ -1,6 +1,6 @@
 /**
  * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. The possible next
- * owners of a channel follow its roster (user list) too, and know which of its events the app has not accepted. README.md says
+ * owners of a channel follow its roster (user list) too, and know which of its events the app has not accepted. docs/design/presence.md says
  * how the app's picture becomes right after each kind of fault.
  */
 import type { PresentMember } from '../../wire/client.js';

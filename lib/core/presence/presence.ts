@@ -1,6 +1,6 @@
 /**
  * Presence on this node. It tells the owners of channels which clients read them here, keeps the rosters (user lists) of
- * channels that this node owns, and sends rosters to its clients. README.md describes the protocol.
+ * channels that this node owns, and sends rosters to its clients. docs/design/presence.md describes the protocol.
  */
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';

@@ -3,7 +3,7 @@
  * with a place in the table, including failed ones.
  *
  * Base order: the assigned owner, then the slot's other candidates (its cheapest nodes), then all others, both by cost + price.
- * The cost comes from a hash of node and slot; the price is higher if too many slots prefer the node (TABLE.md). Then zones are
+ * The cost comes from a hash of node and slot; the price is higher if too many slots prefer the node (docs/design/table.md). Then zones are
  * interleaved (zones.ts). Because the order is fixed, a crash moves only the slots of the dead node, each to the next node.
  */
 import type { Assignment } from './assignment.js';

@@ -192,7 +192,7 @@ export class HistoryChecker {
     const reader = this.#reader(event);
     const repeatsBefore = reader.repeats.length;
     reader.onMessage(message, event.at, this.verdict);
-    // without the client library, a reader may get a message again if one of its entries is gone by then (wire/PROTOCOL.md)
+    // without the client library, a reader may get a message again if one of its entries is gone by then (docs/protocol.md)
     if (reader.repeats.length > repeatsBefore && this.#isEvicted(this.#messages(event.ch), message)) {
       reader.repeats.pop();
       this.verdict.counts.repeatsWithoutLibrary++;

@@ -47,7 +47,7 @@ export interface HistoryCounts {
   gaps: number;
   /** Gaps that covered no missing message. They are allowed if retention removes messages. */
   spuriousGaps: number;
-  /** Messages that readers without the client library got twice, from two logs. They are allowed, see wire/PROTOCOL.md. */
+  /** Messages that readers without the client library got twice, from two logs. They are allowed, see docs/protocol.md. */
   repeatsWithoutLibrary: number;
   /** Messages that such readers got late, from another log, after a gap had covered them. They are allowed too. */
   lateWithoutLibrary: number;
