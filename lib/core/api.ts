@@ -176,8 +176,8 @@ export interface NodeCore {
   readonly channels: { stats(): ChannelStats; backup(): Iterable<Uint8Array> };
 
   // links deliver frames in order; when one breaks, the last frames may be lost
-  /** `dialled`: the URL, if the link is the result of `dial`. */
-  onLinkUp(peer: NodeId, generation: Generation, now: number, dialled?: string): void;
+  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol, by default this node's. */
+  onLinkUp(peer: NodeId, generation: Generation, now: number, dialled?: string, wire?: number): void;
   /** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
   onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void;
   /** This node sent the peer a frame a while ago, and has received nothing from it since. */

@@ -3,6 +3,7 @@
  * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class.
  */
 import { HalodError, MalformedFrame } from '../wire/errors.js';
+import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { Generation, NodeId } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
 import type { Revocation } from '../wire/revocations.js';
@@ -190,10 +191,16 @@ export class Core implements NodeCore {
 
   // links
 
-  onLinkUp(peer: NodeId, generation: Generation, now: number, dialled?: string): void {
+  onLinkUp(
+    peer: NodeId,
+    generation: Generation,
+    now: number,
+    dialled?: string,
+    wire: number = WIRE_VERSIONS.wire,
+  ): void {
     this.#inbox.onPeerReset(peer, now);
     this.channels.onPeerUp(peer, generation, now);
-    this.#parts.network.onLinkUp(peer, now);
+    this.#parts.network.onLinkUp(peer, wire, now);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);

@@ -145,6 +145,7 @@ export class Parts {
   #createNetwork(): PeerNetwork {
     return new PeerNetwork(this.clock, {
       urlOf: (peer) => this.membership.get(peer)?.record.url,
+      livePeers: () => this.directory.liveNodes().filter((id) => id !== this.#options.membership.id),
       viewDigest: () => this.membership.digest(),
       iteration: () => this.placement.table.iteration,
       load: (now) => this.#loadMessage(now),

@@ -4,6 +4,7 @@
  */
 import type { AppendResult } from '../wire/entry.js';
 import type { ForwardedPublish } from '../wire/forwards.js';
+import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
 import type { ClusterClock } from './clock.js';
@@ -14,6 +15,8 @@ export const REPORT_INTERVAL_MS = 2_000;
 export interface PeerNetworkPorts {
   /** undefined if the peer is not a member, or not yet. */
   urlOf(peer: NodeId): string | undefined;
+  /** The other members that are alive or suspected. */
+  livePeers(): readonly NodeId[];
   /** Digest of this node's view of the members. */
   viewDigest(): string;
   iteration(): string;
@@ -31,6 +34,8 @@ export class PeerNetwork {
   readonly #unreachable = new Set<NodeId>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
+  /** The wire version of each peer's latest link. */
+  readonly #wires = new Map<NodeId, number>();
   /** New members, which need this node's time again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
   #nextReportAt = 0;
@@ -48,7 +53,18 @@ export class PeerNetwork {
     return this.#unreachable;
   }
 
-  onLinkUp(peer: NodeId, now: number): void {
+  /** The version of the protocol that the peer spoke on its latest link; the oldest version if it has had none. */
+  wireOf(peer: NodeId): number {
+    return this.#wires.get(peer) ?? WIRE_VERSIONS.oldestWire;
+  }
+
+  /** Whether all live members are known to speak this version. A member that has failed may still come back with an older one. */
+  allSpeak(wire: number): boolean {
+    return this.#ports.livePeers().every((peer) => this.wireOf(peer) >= wire);
+  }
+
+  onLinkUp(peer: NodeId, wire: number, now: number): void {
+    this.#wires.set(peer, wire);
     this.#linked.add(peer);
     this.#unreachable.delete(peer);
     this.#sendTime(peer, now);
@@ -58,8 +74,10 @@ export class PeerNetwork {
   onLinkDown(peer: NodeId, isBroken: boolean): void {
     this.#linked.delete(peer);
     this.#outbox.delete(peer);
-    if (this.#ports.urlOf(peer) === undefined) this.#connections.delete(peer);
-    else if (isBroken) this.#unreachable.add(peer);
+    if (this.#ports.urlOf(peer) === undefined) {
+      this.#connections.delete(peer);
+      this.#wires.delete(peer);
+    } else if (isBroken) this.#unreachable.add(peer);
   }
 
   /** Clocks are compared immediately, so that a node with a wrong date does not store messages with that date. */
@@ -81,6 +99,7 @@ export class PeerNetwork {
 
   forget(peer: NodeId): void {
     this.#connections.delete(peer);
+    if (!this.#linked.has(peer)) this.#wires.delete(peer);
     this.#clock.forget(peer);
     this.#unreachable.delete(peer);
   }

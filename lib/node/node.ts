@@ -298,7 +298,7 @@ export class Node extends AppCalls {
         tls: () => this.#listeners.certificate.clientOptions,
         onUp: (peer, dialled) => {
           warnings.onUp(peer, dialled);
-          step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialled));
+          step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialled, peer.wire));
         },
         onDown: (peer, why) => step((now) => this.#core.onLinkDown(peer, why, now)),
         onQuiet: (peer) => step((now) => this.#core.onLinkQuiet(peer, now)),

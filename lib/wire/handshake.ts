@@ -85,7 +85,7 @@ export interface Hello {
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 1, oldestWire: 1 } as const;
+export const WIRE_VERSIONS = { wire: 2, oldestWire: 1 } as const;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {
