@@ -20,6 +20,7 @@ import type { EventFeed, PresenceEvent, PresenceResult, Snapshot } from './prese
 import type { Random } from './random.js';
 import type { WantedNodes } from './scaling/cluster-load.js';
 import type { Grants, SessionRequest, SessionSink } from './session/types.js';
+import type { Slices } from './slices.js';
 import type { AppendRequest, Entry } from './types.js';
 
 /** One client's state on this node. The transport calls `onMessage` for each message and `onClosed` once at the end. */
@@ -132,6 +133,8 @@ export interface NodeCore {
   readonly state: NodeState;
   readonly id: NodeId;
   readonly generation: Generation;
+  /** Runs long work, of the core and of the node around it. */
+  readonly slices: Slices;
 
   // clients and apps
   readonly permissions: Permissions;

@@ -36,6 +36,7 @@ import type { Placement } from './placement.js';
 import type { EventFeed, PresenceResult } from './presence/types.js';
 import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
+import type { Slices } from './slices.js';
 import { type AppendRequest, refusal } from './types.js';
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */
@@ -109,6 +110,10 @@ export class Core implements NodeCore {
     return this.#parts.channels;
   }
 
+  get slices(): Slices {
+    return this.#parts.slices;
+  }
+
   get handover(): Handover {
     return this.#parts.handover;
   }
@@ -169,6 +174,7 @@ export class Core implements NodeCore {
     channels.expirePublishes();
     for (const part of [publishRouter, queries, revocationSpread]) part.tick(Number.POSITIVE_INFINITY);
     presence.expireQueries();
+    this.slices.stop();
   }
 
   flush(now: number): void {
@@ -185,6 +191,7 @@ export class Core implements NodeCore {
     this.#parts.network.flush('urgent');
     this.#ports.flushSessions();
     this.#parts.network.flush('all');
+    this.slices.run(now);
     if (this.channels.needsFlush(now)) this.#requestFlush();
     this.#updateWakeAt(now);
   }

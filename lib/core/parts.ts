@@ -36,6 +36,7 @@ import { ClusterLoad } from './scaling/cluster-load.js';
 import type { ScalingOptions } from './scaling/options.js';
 import { SessionMoves } from './session/session-moves.js';
 import { Sessions, type SessionsPorts } from './session/sessions.js';
+import { Slices } from './slices.js';
 import type { TableParameters } from './table/types.js';
 
 /** Rough sizes of messages and their items, to limit the size of frames. */
@@ -54,6 +55,8 @@ export interface CoreOptions {
   /** How many of them may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
   readonly drainTimeoutMs: number;
+  /** The budget for long work in one turn: see slices.ts. */
+  readonly costPerTurn?: number | undefined;
   readonly scaling: ScalingOptions;
   /** Turns the result of a history query into the messages that a client gets. */
   readonly renderHistory: SessionsPorts['renderHistory'];
@@ -73,6 +76,7 @@ export interface CoreCallbacks {
 }
 
 export class Parts {
+  readonly slices: Slices;
   readonly clock: ClusterClock;
   readonly network: PeerNetwork;
   readonly load: ClusterLoad;
@@ -109,6 +113,7 @@ export class Parts {
     const savedMembership = ports.savedMembership?.read() ?? null;
     // this node knows of no other, so it starts a cluster
     const isFirstNode = seeds.length === 0 && (savedMembership?.members.length ?? 0) === 0;
+    this.slices = new Slices(() => core.requestFlush(), options.costPerTurn);
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = this.#createNetwork();
     this.load = new ClusterLoad(id, options.scaling, options.channels.copies);
@@ -194,6 +199,7 @@ export class Parts {
           this.network.send(to, encodeReplication(message), bytes);
         },
         random: ports.random,
+        slices: this.slices,
         journal: ports.journal,
         timeAt: (now) => this.clock.at(now),
         isTimeKnown: () => isFirstNode || this.clock.wasCompared,

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { Channels } from '../../lib/core/channel/channels.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
+import { Slices } from '../../lib/core/slices.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { SeededRandom } from '../sim/world-random.js';
@@ -19,6 +20,7 @@ function startNode() {
   let rewrites = 0;
   const channels = new Channels(OPTIONS, SELF, {
     send: () => undefined,
+    slices: new Slices(() => undefined),
     random: new SeededRandom(1),
     journal: {
       append: (record) => void current!.push(record.slice()),

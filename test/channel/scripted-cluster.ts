@@ -7,6 +7,7 @@ import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import type { ChannelsPorts } from '../../lib/core/channel/ports.js';
 import { LocalReads } from '../../lib/core/history/local-reads.js';
 import { LostLogs } from '../../lib/core/history/lost-logs.js';
+import { Slices } from '../../lib/core/slices.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { Table } from '../../lib/core/table/types.js';
 import { EntryReader } from '../../lib/wire/entry-bytes.js';
@@ -27,6 +28,7 @@ const TURNS_MAX = 10_000;
 interface ScriptedNode {
   channels: Channels;
   reads: LocalReads;
+  slices: Slices;
   generation: number;
   isUp: boolean;
   /** The journal, which survives a restart. */
@@ -180,11 +182,12 @@ export class ScriptedCluster {
       deferMs: 0,
     };
     const self = { id: name as NodeId, generation: generation as Generation };
-    const channels = new Channels(options, self, this.#portsOf(name, journal));
+    const ports = this.#portsOf(name, journal);
+    const channels = new Channels(options, self, ports);
     const { store, copies } = channels;
     const isFounder = false;
     const reads = new LocalReads(channels, new LostLogs(store, copies, isFounder), { at: (now) => now });
-    this.#nodes.set(name, { channels, reads, generation, isUp: true, journal });
+    this.#nodes.set(name, { channels, reads, slices: ports.slices, generation, isUp: true, journal });
     if (previous !== undefined) channels.restore(previous.journal, this.#now);
   }
 
@@ -193,6 +196,7 @@ export class ScriptedCluster {
     return {
       send: (to, message) => void this.#messages.push({ from: name, to, message }),
       random: this.#random,
+      slices: new Slices(() => undefined),
       journal: {
         append: (record) => void journal.push(record.slice()),
         begin: () => undefined,
@@ -271,7 +275,7 @@ export class ScriptedCluster {
   /** Runs until no message is in flight. */
   #settle(): void {
     for (let turn = 0; turn < TURNS_MAX; turn++) {
-      for (const name of this.#running()) this.#flush(this.#nodes.get(name)!.channels);
+      for (const name of this.#running()) this.#flush(this.#nodes.get(name)!);
       const i = this.#messages.findIndex(({ from, to }) => !this.#stopped.has(to) && !this.#slow.has(from));
       const next = this.#messages[i];
       if (next === undefined) return;
@@ -286,7 +290,8 @@ export class ScriptedCluster {
     throw new Error('the nodes do not stop sending messages');
   }
 
-  #flush(channels: Channels): void {
+  #flush({ channels, slices }: ScriptedNode): void {
+    while (slices.hasWork) slices.run(this.#now);
     if (channels.needsFlush(this.#now)) channels.flush(this.#now);
   }
 

@@ -3,12 +3,14 @@ import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import type { Position } from '../../wire/position.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
 import type { Random } from '../random.js';
+import type { Slices } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
 
 export interface ChannelsPorts {
   /** Messages to a peer arrive in order. If the link breaks, the last ones may be lost; then `Channels.onPeerDown` is called. */
   send(to: NodeId, message: ReplicationMessage): void;
   readonly random: Random;
+  readonly slices: Slices;
   /** Absent if the node keeps its history in memory only. */
   readonly journal?: JournalPort | undefined;
   /** The cluster's time, in ms since 1970 (../clock.ts). */
