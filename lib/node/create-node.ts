@@ -1,12 +1,21 @@
 /** Starts a node inside your own process, on its own port or below a path of your server. */
+
 import { setImmediate } from 'node:timers/promises';
 import { completeOptions, usesTokens } from '../config/complete.js';
 import { type GivenOptions, type NodeOptions, OptionError } from '../config/options.js';
 import { readEnvironment } from '../config/resolve.js';
 import { Core } from '../core/node.js';
 import { coreOptions } from './core-options.js';
-import { checkPath, checkSeeds, DEFAULT_PATH, type Embedding, seedUrl, sharesPort } from './embedding.js';
-import { type AppServer, hasTls, listensSoon } from './http/server-mount.js';
+import {
+  type AppServer,
+  checkPath,
+  checkSeeds,
+  DEFAULT_PATH,
+  type Embedding,
+  seedUrl,
+  sharesPort,
+} from './embedding.js';
+import { hasTls, listensSoon } from './http/server-mount.js';
 import { Node } from './node.js';
 import { optionNamesFor } from './warnings.js';
 

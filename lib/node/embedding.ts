@@ -1,12 +1,14 @@
 /** Options for a node inside an app, in addition to the options of every node. */
 import cluster from 'node:cluster';
-import type { IncomingMessage } from 'node:http';
+import type { Server as HttpServer, IncomingMessage } from 'node:http';
+import type { Server as HttpsServer } from 'node:https';
 import { isLoopback } from '../config/complete.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import { type NodeOptions, OptionError } from '../config/options.js';
 import type { Action } from '../core/session/types.js';
 import { HalodError } from '../wire/errors.js';
-import type { AppServer } from './http/server-mount.js';
+
+export type AppServer = HttpServer | HttpsServer;
 
 export interface ClientIdentity {
   /** The client is subscribed to the channel `@user`, and its messages name this user. */

@@ -12,7 +12,7 @@ import test, { type ExecutionContext } from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
 import { connect, type Message, type TransportName } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
-import type { AppServer } from '../../lib/node/http/server-mount.js';
+import type { AppServer } from '../../lib/node/embedding.js';
 import { testWithOpenssl } from '../needs.js';
 import { Authority } from './certificates.js';
 import { call, startCluster, TestSocket, until, within } from './running.js';

@@ -3,18 +3,17 @@
  * not see requests for the node, because many refuse unknown paths. Some listeners are added after the node has started. So
  * the node intercepts the server's events before any listener gets them.
  */
+
 import { type EventEmitter, errorMonitor } from 'node:events';
-import { type Server as HttpServer, type IncomingMessage, ServerResponse } from 'node:http';
-import type { Server as HttpsServer } from 'node:https';
+import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { OptionError } from '../../config/options.js';
+import type { AppServer } from '../embedding.js';
 import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
 import { listenUrl } from '../listen-url.js';
 import type { Stats } from '../stats.js';
 import { HttpEndpoint } from './endpoint.js';
-
-export type AppServer = HttpServer | HttpsServer;
 
 export function hasTls(server: AppServer): boolean {
   return 'setSecureContext' in server;
