@@ -2,24 +2,8 @@
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { DAY, duration, flag, integer, KiB, MiB, type OptionKind, SECOND } from './kinds.js';
-import { OptionError } from './options.js';
+import { type ChannelPatterns, OptionError } from './options.js';
 import { readValue } from './values.js';
-
-export interface ChannelOptions {
-  /** Messages kept: 0 keeps none, 1 only the latest. */
-  readonly history?: number;
-  /** By default the node's limit, raised in proportion if `history` is above the node's `--history`. */
-  readonly historyBytes?: number | string;
-  /** Seconds, or text such as `1h`. */
-  readonly historyAge?: number | string;
-  /** Instead of `historyAge`, as in the options of the node. */
-  readonly historyAgeMs?: number;
-  /** Whether clients may ask who reads the channel. The default is true. */
-  readonly presence?: boolean;
-}
-
-/** Options by channel pattern, in which `*` matches any characters. A channel uses the first pattern that matches it. */
-export type ChannelPatterns = Readonly<Record<string, ChannelOptions>>;
 
 /** Checked `ChannelOptions`, with sizes and times as numbers. */
 export interface ParsedChannelOptions {

@@ -1,7 +1,7 @@
 /** Options for how much history is kept, and where. */
-import { DAY, duration, integer, KiB, MiB, type OptionSpec, option, SECOND, text } from './kinds.js';
+import { DAY, duration, integer, KiB, MiB, option, SECOND, text } from './kinds.js';
 
-export const HISTORY_OPTIONS: readonly OptionSpec[] = [
+export const HISTORY_OPTIONS = [
   option('history', {
     name: 'history',
     placeholder: 'N',

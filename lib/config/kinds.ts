@@ -1,5 +1,4 @@
 /** How the tables of options describe an option and its values. */
-import type { NodeOptions } from './options.js';
 
 export type OptionKind =
   | { readonly type: 'text'; readonly bytesMax: number }
@@ -21,14 +20,15 @@ export type OptionKind =
 
 export type OptionGroup = 'address' | 'cluster' | 'delivery' | 'security' | 'limits' | 'operation';
 
-export interface OptionSpec<K extends keyof NodeOptions = keyof NodeOptions> {
+export interface OptionSpec<K extends string = string, V = unknown> {
+  /** As in `createNode`. */
   readonly key: K;
   /** As on the command line, without the dashes. */
   readonly name: string;
   /** The placeholder for the value in help texts. */
   readonly placeholder: string;
   readonly kind: OptionKind;
-  readonly default: NodeOptions[K];
+  readonly default: V;
   /** Nodes with different values refuse each other. */
   readonly clusterWide?: boolean;
   readonly group: OptionGroup;
@@ -47,7 +47,6 @@ export const duration = (minMs: number, maxMs: number): OptionKind => ({ type: '
 export const flag: OptionKind = { type: 'flag' };
 export const secrets: OptionKind = { type: 'secrets' };
 
-/** Describes one option. The compiler checks that `default` has the type of the field `key`. */
-export function option<K extends keyof NodeOptions>(key: K, spec: Omit<OptionSpec<K>, 'key'>): OptionSpec {
-  return { key, ...spec } as unknown as OptionSpec;
+export function option<K extends string, const V>(key: K, spec: Omit<OptionSpec<K, V>, 'key'>): OptionSpec<K, V> {
+  return { key, ...spec };
 }

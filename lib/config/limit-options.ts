@@ -1,8 +1,8 @@
 /** Limits on how fast a node accepts clients, and on what a single user, a single IP address or all slow clients may use. */
 import { LIMITS } from '../wire/limits.js';
-import { integer, MiB, type OptionSpec, option } from './kinds.js';
+import { integer, MiB, option } from './kinds.js';
 
-export const LIMIT_OPTIONS: readonly OptionSpec[] = [
+export const LIMIT_OPTIONS = [
   option('connectRate', {
     name: 'connect-rate',
     placeholder: 'N',

@@ -4,7 +4,6 @@
  * Each option is `--name` on the command line, `HALOD_NAME` in the environment and `name` in a config file.
  */
 import { LIMITS } from '../wire/limits.js';
-import type { ChannelPatterns } from './channel-rules.js';
 import { HISTORY_OPTIONS } from './history-options.js';
 import {
   DAY,
@@ -27,6 +26,22 @@ import { SECURITY_OPTIONS } from './security-options.js';
 export type WhenShort = 'auto' | 'accept' | 'refuse';
 /** Timing of failure detection, for one machine, one network or several sites. */
 export type Preset = 'local' | 'lan' | 'wan';
+
+export interface ChannelOptions {
+  /** Messages kept: 0 keeps none, 1 only the latest. */
+  readonly history?: number;
+  /** By default the node's limit, raised in proportion if `history` is above the node's `--history`. */
+  readonly historyBytes?: number | string;
+  /** Seconds, or text such as `1h`. */
+  readonly historyAge?: number | string;
+  /** Instead of `historyAge`, as in the options of the node. */
+  readonly historyAgeMs?: number;
+  /** Whether clients may ask who reads the channel. The default is true. */
+  readonly presence?: boolean;
+}
+
+/** Options by channel pattern, in which `*` matches any characters. A channel uses the first pattern that matches it. */
+export type ChannelPatterns = Readonly<Record<string, ChannelOptions>>;
 
 /** All options of a node. `createNode` takes any subset; defaults fill in the rest. */
 export interface NodeOptions {
@@ -138,7 +153,10 @@ export type GivenOptions = Partial<AllOptions> & {
   readonly historyAge?: number | string;
 };
 
-export const OPTIONS: readonly OptionSpec[] = [
+/** An option whose default has the type of its field in `NodeOptions`. */
+type NodeOptionSpec = { [K in keyof NodeOptions]: OptionSpec<K, NodeOptions[K]> }[keyof NodeOptions];
+
+export const OPTIONS: readonly NodeOptionSpec[] = [
   option('host', {
     name: 'host',
     placeholder: 'HOST',

@@ -1,7 +1,7 @@
 /** Options that decide who may do what. */
-import { DAY, duration, flag, KiB, type OptionSpec, option, SECOND, secrets, text } from './kinds.js';
+import { DAY, duration, flag, KiB, option, SECOND, secrets, text } from './kinds.js';
 
-export const SECURITY_OPTIONS: readonly OptionSpec[] = [
+export const SECURITY_OPTIONS = [
   option('clusterSecret', {
     name: 'cluster-secret',
     placeholder: 'S',
