@@ -1,6 +1,6 @@
 /** Imports go one way: for example, core imports wire, but never the reverse. The tests read the sources. */
 import { readFile } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import test from 'ava';
 import { ROOT, sourcesBelow } from './sources.js';
 
@@ -42,6 +42,9 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   msgpackr: ['wire', 'client', 'node', 'core', 'adapters'],
 };
 
+/** Circles of imports that remain, each by a file in it. Add none, and remove each one that is untied. */
+const CIRCLES = ['lib/core/channel/slot.ts', 'lib/core/session/sessions.ts'];
+
 const IMPORT =
   /(?:^|\n)\s*(?:import|export)\s[^;'"]*?from\s*['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|(?:^|\n)import\s+['"]([^'"]+)['"]/g;
 
@@ -55,6 +58,8 @@ async function importsOf(file: string): Promise<Import[]> {
   return [...text.matchAll(IMPORT)].map((match) => ({ file, target: (match[1] ?? match[2] ?? match[3])! }));
 }
 
+const pathOf = ({ file, target }: Import): string => join(dirname(file), target).replace(/\.js$/, '.ts');
+
 /** `core` for lib/core/node.ts, and `index` for lib/index.ts. */
 const partOf = (file: string): string => /^lib\/(?:([^/]+)\/|(index)\.ts$)/.exec(file)?.slice(1).find(Boolean) ?? '';
 
@@ -64,7 +69,7 @@ test('parts of lib import only the parts allowed to them', async (t) => {
     const part = partOf(file);
     for (const { target } of await importsOf(file)) {
       if (!target.startsWith('.')) continue;
-      const path = relative(ROOT, join(ROOT, dirname(file), target)).replace(/\.js$/, '.ts');
+      const path = pathOf({ file, target });
       const other = partOf(path);
       if (other !== part && !MAY_IMPORT[part]?.includes(other)) wrong.push(`${file} imports ${path}`);
     }
@@ -88,6 +93,40 @@ test('parts of lib import only the packages allowed to them, and core and wire i
   }
   t.deepEqual(wrong, []);
 });
+
+test('no files of lib or of the simulator import each other in a circle, not even their types', async (t) => {
+  const imported = new Map<string, string[]>();
+  for (const file of [...(await sourcesBelow('lib')), ...(await sourcesBelow('test/sim'))]) {
+    imported.set(file, (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf));
+  }
+  const circles = circlesIn(imported);
+  t.deepEqual(
+    circles.filter((files) => !CIRCLES.some((known) => files.includes(known))),
+    [],
+  );
+  t.deepEqual(
+    CIRCLES.filter((known) => !circles.flat().includes(known)),
+    [],
+    'these circles are untied, so remove them from CIRCLES',
+  );
+});
+
+/** The largest groups of files in which each leads to all others. */
+function circlesIn(imported: ReadonlyMap<string, readonly string[]>): string[][] {
+  const reached = new Map<string, Set<string>>();
+  for (const [file, targets] of imported) {
+    const found = new Set(targets);
+    // the loop also visits the files that it adds
+    for (const each of found) for (const next of imported.get(each) ?? []) found.add(next);
+    reached.set(file, found);
+  }
+  const circles: string[][] = [];
+  for (const [file, found] of reached) {
+    if (!found.has(file) || circles.some((circle) => circle.includes(file))) continue;
+    circles.push([...found].filter((other) => reached.get(other)?.has(file)));
+  }
+  return circles;
+}
 
 test('nothing in lib imports tests, benchmarks or examples', async (t) => {
   const wrong: string[] = [];
