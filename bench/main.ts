@@ -10,12 +10,15 @@ import { ResultFiles } from './harness/report.js';
 import { SYSTEMS } from './peers/registry.js';
 import type { ComparedSystem } from './peers/system.js';
 import { WORKLOADS } from './workloads/registry.js';
+import { SCALE_CASES } from './workloads/scale/cases.js';
+import { runScale } from './workloads/scale/scale.js';
 import type { WorkloadOptions } from './workloads/workload.js';
 
 interface Options extends WorkloadOptions {
   /** Names of the systems to compare. */
   readonly peers: readonly string[];
   readonly workload: readonly string[];
+  readonly case: readonly string[];
   readonly runs: number;
   readonly page: string;
   readonly list?: boolean;
@@ -24,15 +27,19 @@ interface Options extends WorkloadOptions {
 
 const systemNames = SYSTEMS.map(({ name }) => name);
 const workloadNames = WORKLOADS.map(({ name }) => name);
+const caseNames = SCALE_CASES.map(({ name }) => name);
+/** It measures halod alone and has a page of its own, so it only runs if it is named. */
+const SCALE = 'scale';
 
 const command = benchmark('bench', 'Measures halod and other systems on the same work.')
   .option('--peers <NAMES>', 'systems, separated by commas; all unless given', oneOrMore(systemNames), systemNames)
   .option(
     '--workload <NAMES>',
-    'workloads, separated by commas; all unless given',
-    oneOrMore(workloadNames),
+    `workloads, separated by commas; all but ${SCALE} unless given`,
+    oneOrMore([...workloadNames, SCALE]),
     workloadNames,
   )
+  .option('--case <NAMES>', `cases of ${SCALE}, separated by commas; all unless given`, oneOrMore(caseNames), caseNames)
   .option('--runs <N>', 'runs of each workload with each system', wholeNumber(1), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 6)
   .option('--users <N>', 'users of unicast, latency and growth', wholeNumber(1), 1_000)
@@ -58,13 +65,10 @@ function list(): void {
   console.log();
   for (const { name, title, variants } of WORKLOADS)
     console.log(`${name.padEnd(20)} ${title}: ${variants.map((variant) => variant.name).join('; ')}`);
+  console.log(`${SCALE.padEnd(20)} Ten times the size: ${caseNames.join('; ')}`);
 }
 
-await run<Options>(command, async (options) => {
-  if (options.list === true) {
-    list();
-    return true;
-  }
+async function compare(options: Options): Promise<boolean> {
   const files = new ResultFiles(options.page, options);
   const comparison = files.load<Comparison>() ?? { versions: {}, cells: [] };
   const systems = SYSTEMS.filter((system) => {
@@ -81,4 +85,15 @@ await run<Options>(command, async (options) => {
   await runAll(jobs, { ...options, origin: originOf(command) }, comparison, progress, save);
   console.log(`written to ${files.pageFile}`);
   return comparison.cells.every(({ failures }) => failures.length === 0);
+}
+
+await run<Options>(command, async (options) => {
+  if (options.list === true) {
+    list();
+    return true;
+  }
+  const isCompared = options.workload.every((name) => name === SCALE) || (await compare(options));
+  if (!options.workload.includes(SCALE)) return isCompared;
+  const cases = SCALE_CASES.filter(({ name }) => options.case.includes(name));
+  return (await runScale(cases, originOf(command), options)) && isCompared;
 });
