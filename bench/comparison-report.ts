@@ -129,7 +129,7 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
   ]);
   const page = [
     '# halod compared with other systems',
-    'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [README](../README.md).',
+    'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [benchmarks](../../docs/benchmarks.md).',
     '## Ratios',
     'The ratio is computed for each round of runs; shown is the median of all rounds.',
     ratios(comparison),

@@ -22,7 +22,7 @@ interface Options extends WorkloadOptions {
   readonly runs: number;
   readonly page: string;
   readonly list?: boolean;
-  readonly publish?: boolean;
+  readonly extend?: boolean;
 }
 
 const systemNames = SYSTEMS.map(({ name }) => name);

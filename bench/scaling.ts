@@ -1,6 +1,6 @@
 /**
  * Calculates how many worker processes a number of users needs. Every input is a measured cost, or an assumption that is
- * printed with the answer. SCALING.md explains it.
+ * printed with the answer. docs/benchmarks.md explains it.
  */
 import { DEFAULTS } from '../lib/config/options.js';
 import type { Comparison } from './comparison.js';
@@ -115,6 +115,6 @@ export function scalingSection(comparison: Comparison): string {
     `Measured: ${printed(kBPerConnection)} kB of memory per connection, ${printed(connectCpuS)} s of CPU time for 10,000 connects, ${printed(idleCores * 100)} % of a core for a node without traffic.`,
     `Assumed: at most ${BUSY_SHARE_MAX * 100} % of a core, ${printed(CONNECTIONS_MAX)} connections and ${MEMORY_MAX_GB} GB per worker; ${BASE_GB * 1_000} MB for a worker without users; ${printed(DEFAULTS.historyMemory / 2 ** 20)} MiB of history per worker, of which a message takes ${ENTRY_OVERHEAD_BYTES} bytes and its data (${DATA_BYTES}) on each of ${DEFAULTS.copies} nodes; every delivery counts as a message of its own.`,
     table(head.split('|'), rows),
-    '[SCALING.md](../SCALING.md) explains the columns.',
+    '[The manual](../../docs/benchmarks.md#how-many-machines) explains the columns.',
   ].join('\n\n');
 }

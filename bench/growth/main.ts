@@ -37,7 +37,7 @@ const command = benchmark('bench:growth', 'Lets a cluster grow and shrink by its
   60,
 );
 
-await run<{ seconds: number; publish?: boolean }>(command, async (options) => {
+await run<{ seconds: number; extend?: boolean }>(command, async (options) => {
   const say = new Progress().done;
   const changes: { readonly at: number; readonly nodes: number }[] = [];
   const nodeCount = () => changes.at(-1)?.nodes ?? 0;

@@ -1,4 +1,4 @@
-/** What the commands of all benchmarks share: the option `--publish`, parsers for options, errors in one line, and exit codes. */
+/** What the commands of all benchmarks share: the option `--extend`, parsers for options, errors in one line, and exit codes. */
 import { Command, InvalidArgumentError } from 'commander';
 import { EXIT } from '../../lib/cli/failure.js';
 import { reportFailure } from '../../lib/cli/output.js';
@@ -7,7 +7,7 @@ import { describeMachine } from './machine.js';
 export function benchmark(script: string, description: string): Command {
   return new Command(`npm run ${script} --`)
     .description(description)
-    .option('--publish', 'add the result to the committed ones in bench/results; otherwise it goes to bench/out');
+    .option('--extend', 'keep the results of earlier runs in bench/out that this one does not measure again');
 }
 
 /** A parser for an option. */
@@ -32,7 +32,7 @@ export function oneOrMore<T extends string>(names: readonly T[]) {
 
 /** The origin of a result: the command as it was called, the date, and the machine. */
 export function originOf(command: Command): string {
-  const args = process.argv.slice(2).filter((arg) => arg !== '--publish');
+  const args = process.argv.slice(2).filter((arg) => arg !== '--extend');
   // without arguments, the `--` at the end of the name is left out
   const commandLine = `${command.name()} ${args.join(' ')}`.replace(/ -- $/, '');
   return `\`${commandLine}\`, ${new Date().toISOString().slice(0, 10)}, ${describeMachine()}`;

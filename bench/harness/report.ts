@@ -1,6 +1,6 @@
 /**
  * Saves the results of every benchmark in the same form: raw data as JSON, a page with tables, and charts.
- * They go to bench/out, which git ignores, or with --publish to bench/results, which is committed.
+ * They go to bench/out, which git ignores.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,24 +21,23 @@ export function table(head: readonly string[], rows: readonly (readonly (string 
 }
 
 export class ResultFiles {
-  readonly directory: string;
+  readonly directory = join('bench', 'out');
   readonly #name: string;
-  readonly #isPublished: boolean;
+  readonly #extends: boolean;
 
-  constructor(name: string, { publish }: { readonly publish?: boolean }) {
+  constructor(name: string, { extend }: { readonly extend?: boolean }) {
     this.#name = name;
-    this.#isPublished = publish === true;
-    this.directory = join('bench', this.#isPublished ? 'results' : 'out');
+    this.#extends = extend === true;
   }
 
   get pageFile(): string {
     return join(this.directory, `${this.#name}.md`);
   }
 
-  /** The committed data, which a run can extend; undefined if there is none, or without --publish. */
+  /** The data of earlier runs; undefined if there is none, or without --extend. */
   load<T>(): T | undefined {
     const file = join(this.directory, `${this.#name}.json`);
-    return this.#isPublished && existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as T) : undefined;
+    return this.#extends && existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as T) : undefined;
   }
 
   /** May be called after every step of a long run: if the run is killed, the files of the last finished step remain. */

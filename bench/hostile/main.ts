@@ -31,7 +31,7 @@ interface Options {
   readonly seconds: number;
   readonly connections: number;
   readonly pattern: readonly Pattern[];
-  readonly publish?: boolean;
+  readonly extend?: boolean;
 }
 
 interface Phase {

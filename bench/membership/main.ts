@@ -1,6 +1,6 @@
 /**
  * `npm run bench:membership`: simulates how fast nodes agree on the members, and how often they declare healthy ones failed.
- * A full run takes hours, but can be stopped at any time. With --publish it replaces the samples of the experiments that it runs.
+ * A full run takes hours, but can be stopped at any time. With --extend it replaces only the samples of the experiments that it runs.
  */
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from '../harness/command.js';
 import { Progress } from '../harness/progress.js';
@@ -16,7 +16,7 @@ interface Options {
   readonly only: readonly Experiment[];
   readonly seeds: number;
   readonly sizeMax: number;
-  readonly publish?: boolean;
+  readonly extend?: boolean;
 }
 
 const SAVE_INTERVAL_MS = 20_000;
@@ -29,8 +29,8 @@ const command = benchmark('bench:membership', 'Measures membership in the simula
 await run<Options>(command, async (options) => {
   const files = new ResultFiles('membership', options);
   const restarted = Object.fromEntries(options.only.map((name) => [name, []]));
-  const published = files.load<Results>() ?? Object.fromEntries(EXPERIMENTS.map((name) => [name, []]));
-  const results = { ...published, ...restarted, origin: originOf(command) } as unknown as Results;
+  const earlier = files.load<Results>() ?? Object.fromEntries(EXPERIMENTS.map((name) => [name, []]));
+  const results = { ...earlier, ...restarted, origin: originOf(command) } as unknown as Results;
   const save = () => files.save(results, membershipReport(results, results.origin, files));
   const planned = jobs(options.seeds).filter(
     ({ experiment, settings }) => options.only.includes(experiment) && settings.size <= options.sizeMax,

@@ -19,7 +19,7 @@ const command = benchmark('bench:presence', 'Measures what the members of a room
   .option('--members <N>', 'users of the room', wholeNumber(1), 10_000)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 20);
 
-await run<{ members: number; seconds: number; publish?: boolean }>(command, async (options) => {
+await run<{ members: number; seconds: number; extend?: boolean }>(command, async (options) => {
   const { members, seconds } = options;
   checkOpenFiles(members);
   const rows = [await measure(members, seconds, false), await measure(members, seconds, true)];

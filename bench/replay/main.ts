@@ -10,7 +10,7 @@ const command = benchmark('replay', 'Publishes chat logs through a cluster and c
   .option('--nodes <N>', 'nodes of the cluster', wholeNumber(1, 16), 3)
   .option('--readers <N>', 'readers of each channel', wholeNumber(1, 64), 3);
 
-await run<ReplayOptions & { publish?: boolean }>(command, async (options, paths) => {
+await run<ReplayOptions & { extend?: boolean }>(command, async (options, paths) => {
   const figures = await replay(paths, options, new Progress().show);
   const files = new ResultFiles('replay', options);
   const page = `# Replay of chat logs\n\n${originOf(command)}.\n\n${figureTable(figures)}`;

@@ -14,7 +14,7 @@ const command = benchmark('bench:table', 'Measures balance, moves and time of th
   'a tenth of the runs: means are rough, and the command succeeds even if a goal is missed',
 );
 
-await run<{ quick?: boolean; publish?: boolean }>(command, async (options) => {
+await run<{ quick?: boolean; extend?: boolean }>(command, async (options) => {
   const results: TableResults = {
     origin: originOf(command),
     timing: [],

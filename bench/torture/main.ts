@@ -39,7 +39,7 @@ interface Options {
   readonly seed: number;
   readonly release?: string;
   readonly chart: string;
-  readonly publish?: boolean;
+  readonly extend?: boolean;
 }
 
 const command = benchmark('torture', 'Runs real nodes and clients under faults, and checks what the clients record.')
