@@ -12,6 +12,7 @@ export interface ParsedChannelOptions {
   readonly historyBytes?: number;
   /** Milliseconds. */
   readonly historyAge?: number;
+  readonly keys?: number;
   readonly presence?: boolean;
 }
 
@@ -20,6 +21,7 @@ const KINDS: Readonly<Record<string, OptionKind>> = {
   historyBytes: { type: 'bytes', min: KiB, max: 1_024 * MiB },
   historyAge: duration(SECOND, 365 * DAY),
   historyAgeMs: integer(SECOND, 365 * DAY),
+  keys: integer(0, LIMITS.keysMax),
   presence: flag,
 };
 

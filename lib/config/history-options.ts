@@ -1,4 +1,5 @@
 /** Options for how much history is kept, and where. */
+import { LIMITS } from '../wire/limits.js';
 import { DAY, duration, integer, KiB, MiB, option, SECOND, text } from './kinds.js';
 
 export const HISTORY_OPTIONS = [
@@ -25,6 +26,14 @@ export const HISTORY_OPTIONS = [
     default: 3_600 * SECOND,
     group: 'delivery',
     help: 'how long messages are kept',
+  }),
+  option('keys', {
+    name: 'keys',
+    placeholder: 'N',
+    kind: integer(0, LIMITS.keysMax),
+    default: 10_000,
+    group: 'delivery',
+    help: 'keys kept for each channel, whatever their age; one more is refused',
   }),
   option('channels', {
     name: 'channels',

@@ -36,6 +36,8 @@ export interface ChannelOptions {
   readonly historyAge?: number | string;
   /** Instead of `historyAge`, as in the options of the node. */
   readonly historyAgeMs?: number;
+  /** How many keys the channel keeps. By default the node's `keys`. */
+  readonly keys?: number;
   /** Whether clients may ask who reads the channel. The default is true. */
   readonly presence?: boolean;
 }
@@ -70,6 +72,7 @@ export interface NodeOptions {
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
+  readonly keys: number;
   readonly weight: number;
   readonly zone: string;
   /**

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { readChannelPatterns } from '../config/channel-rules.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { NodeOptions } from '../config/options.js';
-import { CHANNELS_DEFAULTS, type ChannelRule } from '../core/channel/options.js';
+import { CHANNELS_DEFAULTS, type ChannelRule, type ChannelsOptions } from '../core/channel/options.js';
 import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
 import type { CoreOptions } from '../core/parts.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
@@ -45,6 +45,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       whenShort: options.whenShort,
       history: { messages: options.history, bytes: options.historyBytes, ageMs: options.historyAgeMs },
       rules: channelRules(options),
+      keyLimits: keyLimits(options),
       historyBytesPerNode: options.historyMemory,
     },
     relay: options.relay,
@@ -65,6 +66,10 @@ function channelRules({ channels, history, historyBytes, historyAgeMs }: NodeOpt
     const limits = { messages, bytes, ageMs: rule.historyAge ?? historyAgeMs };
     return { pattern: rule.pattern, history: limits, hasPresence: rule.presence ?? true };
   });
+}
+
+function keyLimits({ channels, keys }: NodeOptions): ChannelsOptions['keyLimits'] {
+  return [...readChannelPatterns(channels), { pattern: '*' }].map((rule) => ({ keys, ...rule }));
 }
 
 function scalingOf({ preset, targetClients, targetCpu, targetTraffic, historyMemory }: NodeOptions): ScalingOptions {

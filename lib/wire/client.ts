@@ -145,6 +145,8 @@ export type ServerMessage =
       position: string;
       gap: boolean;
       deleted?: readonly ListedDeletion[];
+      edited?: readonly WireMessage[];
+      more?: true;
     }
   | {
       type: 'presence';

@@ -172,6 +172,8 @@ export const LIMITS = {
   channelsMax: 1_000_000,
   /** Patterns in `--channels`, because each new channel is compared with all of them. */
   channelRulesMax: 100,
+  /** The highest value of `--keys`. A reader that begins with the state gets all of them. */
+  keysMax: 100_000,
   /** Slots and logs in one `offer`, `ask` or `inventory` (replication.ts). */
   digestItemsMax: 65_536,
 

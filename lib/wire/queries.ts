@@ -25,6 +25,10 @@ export interface History<T = unknown> {
   readonly gap: boolean;
   /** With `after`: the deletions up to `position`, if there are any. */
   readonly deleted?: readonly ListedDeletion[];
+  /** With `after`: the edits up to `position`, if there are any. Each names its message in `replaces`. */
+  readonly edited?: readonly WireMessage<T>[];
+  /** With `after: 'state'`: another page of keys follows. */
+  readonly more?: true;
 }
 
 /** Who reads a channel. `count` is the number of all users, of whom at most 1,000 are named. */

@@ -28,6 +28,12 @@ export interface ChannelsOptions {
   readonly history: HistoryLimits;
   /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
   readonly rules: readonly ChannelRule[];
+  /** How many keys a channel may have, by the first pattern that matches. Only owners apply it, so nodes may differ in it. */
+  readonly keyLimits: readonly { readonly pattern: string; readonly keys: number }[];
+  /** A removed key is remembered this long, so that a node that was away does not bring its value back. */
+  readonly removedKeyTtlMs: number;
+  /** A node gives up the keys of a slot that it has not been a holder of for this long, because it hears of no removals. */
+  readonly formerHolderMs: number;
   /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
   readonly historyBytesPerNode: number;
   /**
@@ -70,6 +76,9 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   whenShort: 'auto',
   history: { messages: 1_000, bytes: 1024 * 1024, ageMs: 3_600_000 },
   rules: [],
+  keyLimits: [{ pattern: '*', keys: 10_000 }],
+  removedKeyTtlMs: 7 * 24 * 3_600_000,
+  formerHolderMs: 5 * 60_000,
   historyBytesPerNode: 256 * 1024 * 1024,
   journalGrowth: 3,
   journalBytesMin: 64 * 1024 * 1024,
