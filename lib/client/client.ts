@@ -13,12 +13,12 @@ import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
-import type { ClientGap, ClientState, ExportedState } from './core/ports.js';
+import type { ClientGap, ClientState, ExportedState, PublishDone } from './core/ports.js';
 import { Emitter, type Listener } from './emitter.js';
 import {
   type ClientOptions,
   checkTransports,
-  checkUrls,
+  coreOptionsOf,
   type PresenceState,
   type PublishOptions,
   type SubscribeOptions,
@@ -27,7 +27,6 @@ import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { SharedChannel } from './shared-channel.js';
 import type { Subscribed, Subscription } from './subscription.js';
-import { TokenSource } from './token-source.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
 /** `T` is the type of the data in the user's own channel. */
@@ -53,8 +52,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   readonly #ended = new Map<string, SharedChannel>();
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
-  readonly #tokens: TokenSource | undefined;
-  #stopWatching: (() => void) | undefined;
+  readonly #stopWatching: () => void;
   /** Messages of the user's own channel that the application has asked to resume, while it has no listener yet. */
   #unheard: WireMessage<T>[] | undefined;
   /** The listeners of `message` have a place in the user's own channel, which a subscription to it must not move. */
@@ -72,25 +70,18 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       user,
       parseJson: platform.parseJson,
       clientAgeMs: startAgeClock(),
-      positionOf: (channel) => this.#core.readers.positionOf(channel),
-      presenceOf: (channel) => this.#core.readers.membersOf(channel)?.requestAt(runtime.now()),
+      readerOf: (channel) => this.#core.readers.get(channel),
     });
-    const runtime: Runtime = new Runtime(transports);
-    this.#runtime = runtime;
-    this.#tokens = getToken && new TokenSource(getToken);
-    const tokenSource = getToken ? 'callback' : token === undefined ? 'none' : { value: token };
+    this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error));
     this.#core = new ClientCore(
       {
-        ...options,
-        urls: checkUrls(urls),
+        ...coreOptionsOf(urls, options),
         // a token already names the user
-        user: tokenSource === 'none' ? checkUser(user) : '',
-        token: tokenSource,
+        user: getToken || token !== undefined ? '' : checkUser(user),
         hasApiKey: apiKey !== undefined,
       },
       {
-        ...runtime.ports,
-        requestToken: () => this.#requestToken(),
+        ...this.#runtime.ports,
         onState: (value) => this.#onState(value),
         onMessage: (channel, message) => this.#deliver(channel, message),
         onGap: (gap, before) => this.#onGap(gap, before),
@@ -107,14 +98,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       },
       state,
     );
-    runtime.attach(this.#core);
-    // start later, so that listeners added right after `connect` get all events
-    queueMicrotask(() => {
-      if (this.state.state === 'closed') return;
-      this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
-      this.#core.start(runtime.now());
-      runtime.reschedule();
-    });
+    this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
+    this.#runtime.start(this.#core);
   }
 
   override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
@@ -163,7 +148,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     let shared = this.#channels.get(channel);
     const isApart = this.#hasOwnPlace && channel[0] === '@';
     if (shared === undefined) {
-      this.#core.subscribe(channel, isApart ? undefined : after, membersFor(options.presence, this.#runtime.now()));
+      const start = isApart ? undefined : after;
+      this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
       shared = new SharedChannel(channel, {
         client: this,
         core: this.#core,
@@ -174,7 +160,6 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         onActive: () => this.#settleReadyWaiters(),
       });
       this.#channels.set(channel, shared);
-      this.#runtime.reschedule();
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
     return shared.subscribe(after, isApart) as Subscription<D>;
   }
@@ -187,16 +172,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return new Promise((resolve, reject) => {
       checkChannel(channel);
       if (options.id !== undefined) checkId(options.id);
-      const encoded = encodeData(data);
-      this.#core.publish(
-        channel,
-        encoded,
-        options.id,
-        (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome)),
-        this.#runtime.now(),
-        kindOf(options),
-      );
-      this.#runtime.reschedule();
+      const done: PublishDone = (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome));
+      this.#runtime.run((now) => this.#core.publish(channel, encodeData(data), options.id, done, now, kindOf(options)));
     });
   }
 
@@ -221,7 +198,6 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   /** Unanswered publishes are rejected, so await them first. */
   async close(): Promise<void> {
     this.#core.close();
-    this.#runtime.stop();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -236,8 +212,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         const { type: _, ref: _ref, ...rest } = answer;
         resolve(rest as A);
       };
-      this.#core.query(request, done, this.#runtime.now());
-      this.#runtime.reschedule();
+      this.#runtime.run((now) => this.#core.query(request, done, now));
     });
   }
 
@@ -264,14 +239,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #check(hasNetworkChanged: boolean): void {
-    this.#core.check(hasNetworkChanged, this.#runtime.now());
-    this.#runtime.reschedule();
+    this.#runtime.run((now) => this.#core.check(hasNetworkChanged, now));
   }
 
   #onState(state: ClientState): void {
     if (state.state === 'closed') {
-      this.#stopWatching?.();
-      this.#tokens?.stop();
+      this.#stopWatching();
+      this.#runtime.stop();
     }
     const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
     if (state.state === 'closed' && state.error !== undefined && !isHeard) warnUnheard(asError(state.error));
@@ -285,14 +259,12 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #setPresence(channel: string, changes: object): void {
     const state = { ...(this.#core.readers.membersOf(channel)?.state as PresenceState | undefined), ...changes };
     checkState(state);
-    this.#core.readers.setState(channel, state, this.#runtime.now());
-    this.#runtime.reschedule();
+    this.#runtime.run((now) => this.#core.readers.setState(channel, state, now));
   }
 
   #stopReading(channel: string): void {
-    this.#core.readers.unsubscribe(channel);
+    this.#runtime.run(() => this.#core.readers.unsubscribe(channel));
     this.#channels.delete(channel);
-    this.#runtime.reschedule();
     this.#settleReadyWaiters();
   }
 
@@ -321,21 +293,6 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     } else if (this.#core.isFullySubscribed && [...this.#channels.values()].every(({ isActive }) => isActive)) {
       for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
     }
-  }
-
-  #requestToken(): void {
-    const runtime = this.#runtime;
-    void this.#tokens!.request(
-      (token) => {
-        this.#core.setToken(token, runtime.now());
-        runtime.reschedule();
-      },
-      (error) => {
-        this.#report(error);
-        this.#core.tokenFailed(error.message, runtime.now());
-        runtime.reschedule();
-      },
-    );
   }
 }
 

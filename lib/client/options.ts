@@ -1,7 +1,7 @@
 /** The options of `connect` and `publisher`. */
 import type { ErrorBody } from '../wire/errors.js';
 import { HalodError } from '../wire/errors.js';
-import type { ExportedState } from './core/ports.js';
+import type { CoreOptions, ExportedState } from './core/ports.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
@@ -76,6 +76,13 @@ export interface PublisherOptions {
 /** Its groups are the `s` of a secure scheme, the host, the port and the path. */
 const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
+
+/** What the core of a client or publisher needs of its options. @throws HalodError `bad-request` */
+export function coreOptionsOf(urls: string | readonly string[], options: PublisherOptions): CoreOptions {
+  const { token, getToken } = options;
+  const source = getToken ? 'callback' : token === undefined ? 'none' : { value: token };
+  return { ...options, urls: checkUrls(urls), token: source };
+}
 
 /** @throws HalodError `bad-request` */
 export function checkUrls(urls: string | readonly string[]): string[] {

@@ -9,13 +9,10 @@ import { HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
 import { checkChannel, checkId } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
-import { slotOf } from '../wire/slot.js';
-import { CLIENT_LIMITS } from './core/limits.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
-import { checkUrls, type PublisherOptions } from './options.js';
+import { coreOptionsOf, type PublisherOptions } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
-import { TokenSource } from './token-source.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
 export interface OutgoingMessage {
@@ -38,51 +35,22 @@ const TABLE_TIMEOUT_MS = 3_000;
 export class Publisher {
   readonly #core: PublisherCore;
   readonly #runtime: Runtime;
-  readonly #options: PublisherOptions;
-  readonly #tokens: TokenSource | undefined;
-  #token: string | undefined;
 
   constructor(platform: Platform, urls: string | readonly string[], options: PublisherOptions = {}) {
-    const { apiKey, token, getToken } = options;
-    this.#options = options;
-    this.#token = token;
-    this.#tokens = getToken && new TokenSource(getToken);
+    const { apiKey, getToken, onRefused } = options;
     // where a WebSocket cannot work at all, it publishes with POST, as the transport `poll` does
     const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
-    const runtime = new Runtime(
-      new TransportSelector([load], {
-        apiKey,
-        parseJson: platform.parseJson,
-        clientAgeMs: startAgeClock(),
-        positionOf: () => undefined,
-        presenceOf: () => undefined,
-      }),
-    );
-    this.#runtime = runtime;
-    this.#core = new PublisherCore(
-      {
-        urls: checkUrls(urls),
-        token: getToken !== undefined ? 'callback' : token !== undefined ? { value: token } : 'none',
-        publishDeadlineMs: options.publishDeadlineMs ?? CLIENT_LIMITS.publishDeadlineMs,
-        backoffBaseMs: options.backoffBaseMs ?? CLIENT_LIMITS.backoffBaseMs,
-        backoffCapMs: options.backoffCapMs ?? CLIENT_LIMITS.backoffCapMs,
+    const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
+    this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
+    this.#core = new PublisherCore(coreOptionsOf(urls, options), {
+      ...this.#runtime.ports,
+      fetchTable: (url) => void this.#fetchTable(url, apiKey ?? this.#core.token.value),
+      onRefused: (error) => {
+        this.#runtime.stop();
+        onRefused?.(error);
       },
-      {
-        ...runtime.ports,
-        fetchTable: (url) => void this.#fetchTable(url),
-        requestToken: () => this.#requestToken(),
-        onRefused: (error) => {
-          void this.close();
-          options.onRefused?.(error);
-        },
-      },
-    );
-    runtime.attach(this.#core);
-    queueMicrotask(() => {
-      if (this.#core.isClosed) return;
-      this.#core.start(runtime.now());
-      runtime.reschedule();
     });
+    this.#runtime.start(this.#core);
   }
 
   /** Number of publishes without an answer, except those with `keep: false`. */
@@ -92,8 +60,7 @@ export class Publisher {
 
   /** The URL of the node that owns the channel, if it is known. */
   ownerOf(channel: string): string | undefined {
-    const { table } = this.#core;
-    return table?.nodes[table.owners[slotOf(channel, table.slots)] ?? -1]?.url;
+    return this.#core.ownerOf(channel);
   }
 
   /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
@@ -136,28 +103,24 @@ export class Publisher {
     const { channel, data, id } = message;
     checkChannel(channel);
     if (id !== undefined) checkId(id);
-    this.#core.publish(channel, encodeData(data), id, done, this.#runtime.now(), kindOf(message));
-    this.#runtime.reschedule();
+    this.#runtime.run((now) => this.#core.publish(channel, encodeData(data), id, done, now, kindOf(message)));
   }
 
   /** Unanswered publishes end with an error, so await them first. */
   async close(): Promise<void> {
     this.#core.close();
     this.#runtime.stop();
-    this.#tokens?.stop();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
 
-  async #fetchTable(url: string): Promise<void> {
+  async #fetchTable(url: string, bearer: string | undefined): Promise<void> {
     let table: ClusterTable | undefined;
     const abort = new AbortController();
     const timer = setTimeout(() => abort.abort(), TABLE_TIMEOUT_MS);
     try {
-      const { apiKey } = this.#options;
-      const bearer = apiKey ?? this.#token;
       const headers: Record<string, string> = bearer === undefined ? {} : { authorization: `Bearer ${bearer}` };
       const response = await fetch(`${url}/v1/cluster`, { headers, signal: abort.signal });
       if (response.ok) table = (await response.json()) as ClusterTable;
@@ -167,23 +130,6 @@ export class Publisher {
       // the core tries the next address
     }
     clearTimeout(timer);
-    this.#core.tableFetched(table, this.#runtime.now());
-    this.#runtime.reschedule();
-  }
-
-  #requestToken(): void {
-    const runtime = this.#runtime;
-    void this.#tokens!.request(
-      (token) => {
-        this.#token = token;
-        this.#core.setToken(token, runtime.now());
-        runtime.reschedule();
-      },
-      (error) => {
-        warnUnheard(error);
-        this.#core.tokenFailed(runtime.now());
-        runtime.reschedule();
-      },
-    );
+    this.#runtime.run((now) => this.#core.tableFetched(table, now));
   }
 }

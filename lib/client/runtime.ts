@@ -1,20 +1,15 @@
-/** Runs the core of a client or publisher: gives it the time, random numbers and timers, and connects it to transports. */
+/**
+ * Runs the core of a client or publisher: gives it the time, random numbers, timers and the application's tokens, and connects it
+ * to transports.
+ */
 import { encodeBase64 } from '../wire/base64.js';
-import type { ServerMessage } from '../wire/client.js';
+import type { BaseCore } from './core/base-core.js';
 import { NEVER } from './core/limits.js';
 import type { ConnectionId, ConnectionPorts } from './core/ports.js';
+import type { ClientOptions } from './options.js';
+import { TokenSource } from './token-source.js';
 import type { TransportConnection } from './transports/transport.js';
 import type { TransportSelector } from './transports/transport-selector.js';
-
-/** What the core of the client and that of the publisher have in common. */
-export interface RuntimeCore {
-  onOpen(conn: ConnectionId, now: number): void;
-  onMessage(conn: ConnectionId, message: ServerMessage, now: number): void;
-  onClose(conn: ConnectionId, code: number, reason: string, now: number): void;
-  tick(now: number): void;
-  flush(now: number): void;
-  nextWakeAt(): number;
-}
 
 /** One day. Nodes cap the age at this, and refuse one with more than nine digits. */
 const AGE_MS_MAX = 86_400_000;
@@ -41,69 +36,84 @@ export class Runtime {
       this.#connections.get(conn)?.close(code, reason);
       this.#connections.delete(conn);
     },
-    flushSoon: () => afterTurn(() => this.#callCore((core) => core.flush(this.now()))),
+    flushSoon: () => afterTurn(() => this.#notify((core, now) => core.flush(now))),
+    requestToken: () => this.#requestToken(),
   };
   readonly #transports: TransportSelector;
+  readonly #tokens: TokenSource | undefined;
+  readonly #onTokenError: (error: Error) => void;
   readonly #connections = new Map<ConnectionId, TransportConnection>();
-  #core: RuntimeCore | undefined;
+  #core!: BaseCore;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #timerAt = NEVER;
 
-  constructor(transports: TransportSelector) {
+  constructor(
+    transports: TransportSelector,
+    getToken: ClientOptions['getToken'],
+    onTokenError: (error: Error) => void,
+  ) {
     this.#transports = transports;
+    this.#tokens = getToken && new TokenSource(getToken);
+    this.#onTokenError = onTokenError;
   }
 
-  now(): number {
-    return performance.now();
-  }
-
-  attach(core: RuntimeCore): void {
+  /** The core starts after this turn, so that listeners added right after `connect` get all events. */
+  start(core: BaseCore): void {
     this.#core = core;
+    queueMicrotask(() => this.#notify((core, now) => core.start(now)));
   }
 
-  /** Must be called after every call to the core, because its next wake-up may now be earlier. */
-  reschedule(): void {
-    const at = this.#core?.nextWakeAt() ?? NEVER;
+  /** Every call to the core goes through here, because its next wake-up may then be earlier. */
+  run(call: (now: number) => void): void {
+    call(performance.now());
+    const at = this.#core.nextWakeAt();
     // waking too early costs less than a new timer for each message
-    if (at >= this.#timerAt) return;
+    if (at >= this.#timerAt || this.#core.isClosed) return;
     clearTimeout(this.#timer);
     this.#timerAt = at;
-    this.#timer = setTimeout(() => this.#wake(), Math.min(TIMER_MS_MAX, Math.max(0, Math.ceil(at - this.now()))));
+    const delayMs = Math.min(TIMER_MS_MAX, Math.max(0, Math.ceil(at - performance.now())));
+    this.#timer = setTimeout(() => this.#wake(), delayMs);
+  }
+
+  /** Stops the timers, once the core is closed. */
+  stop(): void {
+    clearTimeout(this.#timer);
+    this.#tokens?.stop();
   }
 
   #open(conn: ConnectionId, url: string): void {
-    // ignores late events of a connection that the core has already closed
-    const callIfOpen = (call: (core: RuntimeCore) => void): void => {
-      if (this.#connections.has(conn)) this.#callCore(call);
-    };
+    // the core ignores late events of a connection that it has closed
     const connection = this.#transports.open(url, {
-      onOpen: () => callIfOpen((core) => core.onOpen(conn, this.now())),
+      onOpen: () => this.#notify((core, now) => core.onOpen(conn, now)),
       // only the transport selector needs this event
       onWorking: () => {},
-      onMessage: (message) => callIfOpen((core) => core.onMessage(conn, message, this.now())),
-      onClose: (code, reason) =>
-        callIfOpen((core) => {
-          this.#connections.delete(conn);
-          core.onClose(conn, code, reason, this.now());
-        }),
+      onMessage: (message) => this.#notify((core, now) => core.onMessage(conn, message, now)),
+      onClose: (code, reason) => {
+        this.#connections.delete(conn);
+        this.#notify((core, now) => core.onClose(conn, code, reason, now));
+      },
     });
     this.#connections.set(conn, connection);
   }
 
-  #callCore(call: (core: RuntimeCore) => void): void {
-    if (this.#core !== undefined) call(this.#core);
-    this.reschedule();
-  }
-
-  stop(): void {
-    clearTimeout(this.#timer);
-    this.#timerAt = NEVER;
-    this.#core = undefined;
+  #requestToken(): void {
+    void this.#tokens!.request(
+      (token) => this.#notify((core, now) => core.setToken(token, now)),
+      (error) => {
+        this.#onTokenError(error);
+        this.#notify((core, now) => core.tokenFailed(error.message, now));
+      },
+    );
   }
 
   #wake(): void {
     this.#timerAt = NEVER;
-    this.#callCore((core) => core.tick(this.now()));
+    this.#notify((core, now) => core.tick(now));
+  }
+
+  /** Passes an event to the core, unless it is closed. */
+  #notify(event: (core: BaseCore, now: number) => void): void {
+    if (!this.#core.isClosed) this.run((now) => event(this.#core, now));
   }
 }
 

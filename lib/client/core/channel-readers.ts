@@ -6,6 +6,7 @@ import { isStartWord } from '../../wire/after.js';
 import type { After, ServerMessageOf, WireMessage } from '../../wire/client.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import type { BaseCore } from './base-core.js';
 import { ChannelMembers } from './channel-members.js';
 import type { Connection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
@@ -16,7 +17,8 @@ import { ChannelReader, forApplication } from './reader.js';
 export class ChannelReaders {
   nextWakeAt = NEVER;
   readonly #ports: ClientPorts;
-  readonly #connections: ConnectionManager;
+  readonly #core: BaseCore;
+  readonly #manager: ConnectionManager;
   readonly #restored: ReadonlyMap<string, ExportedChannel>;
   /** The part of `#restored` whose channels this client has not read yet. */
   readonly #untouched: Map<string, ExportedChannel>;
@@ -27,16 +29,18 @@ export class ChannelReaders {
   constructor(
     options: ClientCoreOptions,
     ports: ClientPorts,
-    connections: ConnectionManager,
+    core: BaseCore,
+    manager: ConnectionManager,
     restored: ExportedState | undefined,
   ) {
     this.#ports = ports;
-    this.#connections = connections;
+    this.#core = core;
+    this.#manager = manager;
     this.#restored = new Map(Object.entries(restored?.channels ?? {}));
     this.#untouched = new Map(this.#restored);
     // `now` is the default, so a position in the restored state takes precedence
     this.#ownAfter = options.after === 'now' ? undefined : options.after;
-    if (options.user !== '') this.#openOwnReader(options.user);
+    if (options.user) this.#openOwnReader(options.user);
   }
 
   // calls of the application
@@ -80,8 +84,8 @@ export class ChannelReaders {
     if (reader === undefined) return;
     if (reader.members !== null) {
       reader.members.setState(state, now);
-      for (const c of this.#connections.all()) {
-        if (c.channels.get(channel)?.reader === reader) this.#ports.send(c.id, { type: 'state', channel, state });
+      for (const c of this.#core.connections.values()) {
+        if (c.channels.get(channel)?.reader === reader) c.send({ type: 'state', channel, state });
       }
       return;
     }
@@ -172,7 +176,7 @@ export class ChannelReaders {
     const reader = c.readerOf(m.channel);
     if (reader === null) return;
     // while two connections overlap, both deliver messages with `keep: false`, and `check` would not notice the duplicates
-    if (m.keep === false && c !== this.#connections.main) return;
+    if (m.keep === false && c !== this.#manager.main) return;
     let result = reader.check(m);
     // an earlier message is missing: read again from before it, and after several attempts report a gap
     if (result === 'hole') {
@@ -197,18 +201,18 @@ export class ChannelReaders {
     if (reader !== null) {
       reader.onSubscribed(m.position);
       this.#untouched.delete(m.channel);
-      c.channels.get(m.channel)!.lagsBehind = c === this.#connections.next && reader.position !== m.position;
+      c.channels.get(m.channel)!.lagsBehind = c === this.#manager.next && reader.position !== m.position;
       this.#ports.onSubscribed(m.channel, reader.position, m.recovered);
     }
     // the end may also be reported later, in a second `subscribed`
     const active = c.readerOf(m.channel);
     if (m.ended && active !== null) this.#onChannelEnd(active, undefined, now);
-    if (c === this.#connections.next) this.#connections.tryFinishMove(now);
+    if (c === this.#manager.next) this.#manager.tryFinishMove(now);
   }
 
   onUnsubscribed(c: Connection, channel: string, now: number): void {
     c.onAnswer(channel);
-    this.#connections.tryFinishMove(now);
+    this.#manager.tryFinishMove(now);
   }
 
   onPosition(c: Connection, m: ServerMessageOf<'position'>): void {
@@ -227,7 +231,7 @@ export class ChannelReaders {
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
     // if two connections overlap, the other one has delivered the messages that are missing here, or has reported this gap
-    const overlaps = this.#connections.next !== null || c.channels.get(m.channel)!.lagsBehind;
+    const overlaps = this.#manager.next !== null || c.channels.get(m.channel)!.lagsBehind;
     if (overlaps && (isCovered || isRepeated)) return;
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
@@ -253,7 +257,7 @@ export class ChannelReaders {
   #requestToken(reader: ChannelReader, error: ErrorBody): boolean {
     if (error.code !== 'forbidden' || reader.started || reader.hasNewToken) return false;
     // during a move, both connections may refuse the channel
-    reader.awaitsToken ||= this.#connections.renewToken();
+    reader.awaitsToken ||= this.#core.token.request();
     return reader.awaitsToken;
   }
 
@@ -279,7 +283,8 @@ export class ChannelReaders {
   }
 
   #subscribeOnAll(reader: ChannelReader): void {
-    for (const c of this.#connections.all()) if (c.phase === 'ready') this.#subscribeOn(c, reader, reader.resumeAfter);
+    for (const c of this.#core.connections.values())
+      if (c.phase === 'ready') this.#subscribeOn(c, reader, reader.resumeAfter);
   }
 
   #subscribeOn(c: Connection, reader: ChannelReader, after: After): void {
@@ -290,13 +295,13 @@ export class ChannelReaders {
   #sendSubscribe(c: Connection, { channel, members }: ChannelReader, after: After): void {
     // the current time is not known here, but that of the node's last message is close enough
     const presence = members === null ? {} : { presence: members.requestAt(c.heardAt) };
-    this.#ports.send(c.id, { type: 'subscribe', channel, after, ...presence });
+    c.send({ type: 'subscribe', channel, after, ...presence });
   }
 
   /** Does not raise the count of expected answers, because the refusal did not lower it. */
   #retrySubscribe(reader: ChannelReader): void {
     reader.retryAt = NEVER;
-    for (const c of this.#connections.all()) {
+    for (const c of this.#core.connections.values()) {
       const subscription = c.channels.get(reader.channel);
       if (c.phase !== 'ready' || subscription === undefined || subscription.unanswered === 0) continue;
       this.#sendSubscribe(c, reader, reader.resumeAfter);
@@ -304,10 +309,10 @@ export class ChannelReaders {
   }
 
   #unsubscribeOnAll(channel: string): void {
-    for (const c of this.#connections.all()) {
+    for (const c of this.#core.connections.values()) {
       if (c.phase !== 'ready') continue;
       c.expectAnswer(channel, null);
-      this.#ports.send(c.id, { type: 'unsubscribe', channel });
+      c.send({ type: 'unsubscribe', channel });
     }
   }
 
@@ -320,13 +325,13 @@ export class ChannelReaders {
 
   /** The nodes have ended the subscription, so the client need not unsubscribe. */
   #endSubscription(channel: string, error: ErrorBody, now: number): void {
-    for (const c of this.#connections.all()) c.channels.delete(channel);
+    for (const c of this.#core.connections.values()) c.channels.delete(channel);
     this.#deleteReader(channel, error, now);
   }
 
   #deleteReader(channel: string, error: ErrorBody | undefined, now: number): void {
     if (!this.#readers.delete(channel)) return;
     this.#ports.onSubscriptionEnd(channel, error);
-    this.#connections.tryFinishMove(now);
+    this.#manager.tryFinishMove(now);
   }
 }

@@ -1,7 +1,9 @@
-/** The state of one connection of a client, when to ping it, and how to react when it is closed. */
+/** One connection of a client or publisher: its phases, when to ping it, and how to react when it is closed. */
+import type { ClientMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, ERRORS, type ErrorCode } from '../../wire/errors.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
+import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';
 
 /** `opening`: no socket yet. `greeting`: the client has sent `connect` and waits for `connected`. `ready`: in use. */
@@ -17,27 +19,32 @@ export interface ConnectionChannel {
   lagsBehind?: boolean;
 }
 
+export interface ConnectionTarget {
+  readonly url: string;
+  /** Ask the node to serve the client itself instead of redirecting it. */
+  readonly relay: boolean;
+  /** How many earlier attempts to open a socket have timed out since the network was last fast. Each allows more time. */
+  readonly timeouts: number;
+  /** Number of consecutive redirects that led here. */
+  readonly redirects?: number;
+}
+
 export class Connection {
   readonly id: number;
   readonly url: string;
-  /** The node was asked to serve the client itself instead of redirecting it. */
   readonly relay: boolean;
-  /** Number of consecutive redirects that led here. */
   readonly redirects: number;
+  /** For the next attempt, so including this one. */
+  timeouts: number;
   phase: ConnectionPhase = 'opening';
-  /** The current phase must have ended by this time. */
-  deadlineAt: number;
-  readyAt = 0;
+  /** When the current phase began. */
+  phaseAt: number;
   /** When the last message from the node arrived. */
   heardAt: number;
-  /** When the last ping was sent. It is unanswered if nothing has arrived since. */
-  pingedAt = 0;
   /** When the platform last doubted this connection; undefined once that is settled. */
   doubtedAt: number | undefined;
   /** When the node last refused the token on this connection. */
   refusedAt = -NEVER;
-  /** After this much silence the client sends `ping`. The node names the time in `connected`. */
-  pingMs = 0;
   /** If the node dies, its clients spread their reconnects over this time. */
   spreadMs = 0;
   /** The node's id. */
@@ -47,14 +54,73 @@ export class Connection {
   /** The reader whose position was sent in `connect`, as that of the user's own channel. */
   resumedReader: ChannelReader | undefined;
   readonly channels = new Map<string, ConnectionChannel>();
+  readonly #ports: ConnectionPorts;
+  /** After this much silence the node is pinged. It names the time in `connected`. */
+  #pingMs = 0;
+  #pingedAt = 0;
 
-  constructor(id: number, url: string, relay: boolean, redirects: number, now: number, openMs: number) {
+  constructor(id: number, target: ConnectionTarget, ports: ConnectionPorts, now: number) {
     this.id = id;
-    this.url = url;
-    this.relay = relay;
-    this.redirects = redirects;
+    this.url = target.url;
+    this.relay = target.relay;
+    this.redirects = target.redirects ?? 0;
+    this.timeouts = target.timeouts;
+    this.#ports = ports;
+    this.phaseAt = now;
     this.heardAt = now;
-    this.deadlineAt = now + openMs;
+  }
+
+  /** Nothing has arrived since the last ping. */
+  get isPingPending(): boolean {
+    return this.#pingedAt > this.heardAt;
+  }
+
+  send(message: ClientMessage): void {
+    this.#ports.send(this.id, message);
+  }
+
+  onOpen(now: number): void {
+    if (now - this.phaseAt < CLIENT_LIMITS.openMs / 2) this.timeouts = 0;
+    this.phase = 'greeting';
+    this.phaseAt = now;
+    this.heardAt = now;
+  }
+
+  /** Over HTTP a second `connected` follows, because requests may be redirected, and only the stream names the node. */
+  onConnected(m: ServerMessageOf<'connected'>, now: number): void {
+    this.node = m.node;
+    this.nodeUrl = m.url || this.url;
+    this.#pingMs = m.pingMs;
+    this.spreadMs = m.spreadMs;
+    if (this.phase !== 'ready') this.phaseAt = now;
+    this.phase = 'ready';
+  }
+
+  onTimeout(): void {
+    if (this.phase === 'opening') this.timeouts++;
+  }
+
+  /**
+   * When to ping a silent connection, or to give it up if the handshake or the last ping is unanswered. Pings are due sooner while
+   * a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
+   */
+  dueAt(waitingSince = NEVER): number {
+    if (this.phase === 'greeting') return this.phaseAt + CLIENT_LIMITS.connectMs;
+    if (this.phase === 'opening')
+      return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, CLIENT_LIMITS.openMs * 1.5 ** this.timeouts);
+    const silentAt = this.heardAt + this.#pingMs;
+    const suspectAt = Math.max(waitingSince, this.heardAt) + CLIENT_LIMITS.suspectMs;
+    if (!this.isPingPending) return Math.min(silentAt, suspectAt);
+    const graceEndsAt = this.#pingedAt + CLIENT_LIMITS.suspectGraceMs;
+    return Math.min(silentAt + PUBLIC_LIMITS.clientPongMs, Math.max(suspectAt, graceEndsAt));
+  }
+
+  /** Returns false if the node still owes an answer, to the handshake or to the last ping. */
+  ping(now: number): boolean {
+    if (this.phase !== 'ready' || this.isPingPending) return false;
+    this.#pingedAt = now;
+    this.send({ type: 'ping' });
+    return true;
   }
 
   /** Whether all subscriptions are active. Answers to `unsubscribe` do not matter. */
@@ -85,22 +151,6 @@ export class Connection {
 }
 
 /**
- * When to ping a silent connection, or to give it up if the last ping is unanswered. Both happen sooner while a publish is
- * unanswered. `waitingSince`: when the oldest such publish was sent.
- */
-export function heartbeatAt(
-  { heardAt, pingedAt }: Pick<Connection, 'heardAt' | 'pingedAt'>,
-  pingMs: number,
-  waitingSince: number | undefined,
-): number {
-  const isPingPending = pingedAt > heardAt;
-  const silentAt = heardAt + (isPingPending ? pingMs + PUBLIC_LIMITS.clientPongMs : pingMs);
-  if (waitingSince === undefined) return silentAt;
-  const suspectAt = Math.max(waitingSince, heardAt) + CLIENT_LIMITS.suspectMs;
-  return Math.min(silentAt, isPingPending ? Math.max(suspectAt, pingedAt + CLIENT_LIMITS.suspectGraceMs) : suspectAt);
-}
-
-/**
  * What the client does after a connection was closed. `elsewhere`: connects to another node, without backoff if the connection
  * was stable. `later`: connects after the backoff. `token`: first asks for a new token. `stop`: closes itself.
  */
@@ -113,19 +163,6 @@ export function reactionToClose(code: number): CloseReaction {
   if (code >= 4300 && code < 4400) return 'elsewhere';
   if (code >= 4400 && code < 4500) return 'stop';
   return 'later';
-}
-
-/**
- * Whether to ask for a new token after this many consecutive connections were refused with 45xx. The token may be signed with a
- * key that was replaced, or not be valid yet, and then a new one would not be either. So each is kept for longer than the last.
- */
-export function renewsTokenAfter(refusals: number): boolean {
-  return refusals === 1 || (refusals >= 16 && Number.isInteger(Math.log2(refusals)));
-}
-
-/** The time to open a socket after this many attempts have timed out. */
-export function openMsAfter(timeouts: number): number {
-  return Math.min(CLIENT_LIMITS.openMsMax, CLIENT_LIMITS.openMs * 1.5 ** timeouts);
 }
 
 /** The error for a close code after which the client must not reconnect. The code is 4,000 + its HTTP status. */

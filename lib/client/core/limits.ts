@@ -3,6 +3,15 @@
 /** The time of an event that is not scheduled. */
 export const NEVER = Number.POSITIVE_INFINITY;
 
+export interface PublishLimits {
+  /** Maximum number of publishes in flight, over all channels. */
+  readonly windowMax: number;
+  /** Maximum number of publishes queued behind those in flight. */
+  readonly queueMax: number;
+  /** If more channels than this have a publisher session, those of idle channels are deleted. */
+  readonly queuesMax: number;
+}
+
 export const CLIENT_LIMITS = {
   // connecting
   /** After this many consecutive redirects, the node that sends the next one is asked to serve the client itself. */

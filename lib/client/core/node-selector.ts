@@ -2,19 +2,15 @@
  * Decides where a client connects next, and when: first to the nodes that its previous node recommended, then to the configured
  * addresses in turn.
  */
-import { type BackoffOptions, backoffMs } from './backoff.js';
+import { backoffMs } from './backoff.js';
 import { CLIENT_LIMITS } from './limits.js';
-import type { ClientRandom } from './ports.js';
+import type { ClientRandom, CoreOptions } from './ports.js';
 
 /** In case a faulty node sends a long list. */
 const FALLBACKS_MAX = 16;
 
-export interface NodeSelectorOptions extends BackoffOptions {
-  readonly urls: readonly string[];
-}
-
 export class NodeSelector {
-  readonly #options: NodeSelectorOptions;
+  readonly #options: CoreOptions;
   readonly #random: ClientRandom;
   /** The configured addresses, starting at a random one, so that clients with the same list spread over the nodes. */
   readonly #configured: readonly string[];
@@ -26,7 +22,7 @@ export class NodeSelector {
   /** URLs of nodes that refused or broke a connection, and until when they are skipped. */
   readonly #avoidedUntil = new Map<string, number>();
 
-  constructor(options: NodeSelectorOptions, random: ClientRandom) {
+  constructor(options: CoreOptions, random: ClientRandom) {
     this.#options = options;
     this.#random = random;
     const start = Math.floor(random.next() * options.urls.length);

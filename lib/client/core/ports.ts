@@ -2,7 +2,7 @@
  * The ports through which the client core calls its driver: `../runtime.ts`, or the simulator. The core calls them
  * synchronously. They must not call the core back before it has returned.
  */
-import type { After, ClientMessage, Data, GapReason, PublishOutcome, WireMessage } from '../../wire/client.js';
+import type { After, ClientMessage, GapReason, PublishOutcome, WireMessage } from '../../wire/client.js';
 import type { ErrorBody } from '../../wire/errors.js';
 import type { MembersChange } from './channel-members.js';
 
@@ -43,12 +43,11 @@ export interface ConnectionPorts {
   close(conn: ConnectionId, code: number, reason: string): void;
   /** The driver calls `flush` after this turn, so that its publishes share a frame. */
   flushSoon(): void;
+  /** The driver answers with `setToken` or `tokenFailed`. Only for the option `token: 'callback'`. */
+  requestToken(): void;
 }
 
 export interface ClientPorts extends ConnectionPorts {
-  /** The driver answers with `setToken` or `tokenFailed`. Only for the option `token: 'callback'`. */
-  requestToken(): void;
-
   onState(state: ClientState): void;
   /** Each message once, in the channel's order. */
   onMessage(channel: string, message: WireMessage): void;
@@ -64,19 +63,24 @@ export interface ClientPorts extends ConnectionPorts {
   onProblem(error: ErrorBody): void;
 }
 
-export interface ClientCoreOptions {
+/** Shared by the client and the publisher. The defaults are in `CLIENT_LIMITS`. */
+export interface CoreOptions {
   readonly urls: readonly string[];
-  /** '' for an anonymous client, and with a token, because the token names the user. */
-  readonly user: string;
-  readonly token: 'none' | 'callback' | { readonly value: string };
+  /** `callback`: the application gives one when the core calls `requestToken`. */
+  readonly token?: 'none' | 'callback' | { readonly value: string };
+  readonly publishDeadlineMs?: number | undefined;
+  readonly backoffBaseMs?: number | undefined;
+  readonly backoffCapMs?: number | undefined;
+}
+
+export interface ClientCoreOptions extends CoreOptions {
+  /** Absent or '' for an anonymous client, and with a token, because the token names the user. */
+  readonly user?: string;
   readonly hasApiKey?: boolean | undefined;
   /** Ask each node to serve this client itself instead of redirecting it. */
-  readonly relay: boolean;
+  readonly relay?: boolean | undefined;
   /** Where to start reading the user's own channel, `@user`. */
-  readonly after: After;
-  readonly publishDeadlineMs: number;
-  readonly backoffBaseMs: number;
-  readonly backoffCapMs: number;
+  readonly after?: After | undefined;
 }
 
 /** The client's state as plain JSON, to store it across a restart. */
@@ -93,5 +97,3 @@ export interface ExportedChannel {
   /** The latest message ids, except those that are `<publisher>.<seq>` of their own message. */
   readonly ids: readonly string[];
 }
-
-export type { After, ClientMessage, Data, PublishOutcome, WireMessage };

@@ -6,7 +6,7 @@
 import type { Data, PublishOutcome } from '../../wire/client.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { MessageKind } from '../../wire/message-kind.js';
-import { CLIENT_LIMITS, NEVER } from './limits.js';
+import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
 
@@ -24,23 +24,13 @@ interface FrameDraft {
   chars: number;
 }
 
-export interface PublishSenderOptions {
-  readonly deadlineMs: number;
-  /** Maximum number of publishes in flight, over all channels. */
-  readonly windowMax: number;
-  /** Maximum number of publishes queued behind those in flight. */
-  readonly queueMax: number;
-  /** If more channels than this have a publisher session, those of idle channels are deleted. */
-  readonly queuesMax: number;
-}
-
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
-  readonly #options: PublishSenderOptions;
-  readonly #nextRef: () => number;
+  readonly #deadlineMs: number;
+  readonly #limits: PublishLimits;
   readonly #queues = new Map<string, PublishQueue>();
   /** Queues that may have something to send now. */
   readonly #dueQueues = new Set<PublishQueue>();
@@ -48,6 +38,7 @@ export class PublishSender {
   readonly #frames = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
   #ephemerals: PendingPublish[] = [];
+  #lastRef = 0;
   #flushRequested = false;
   /** Publishes in the windows of all queues. */
   #windowCount = 0;
@@ -58,15 +49,20 @@ export class PublishSender {
   /** When to look for missed deadlines again. */
   #sweepAt = NEVER;
 
-  constructor(ports: ConnectionPorts, options: PublishSenderOptions, nextRef: () => number) {
+  constructor(ports: ConnectionPorts, deadlineMs: number, limits: PublishLimits) {
     this.#ports = ports;
-    this.#options = options;
-    this.#nextRef = nextRef;
+    this.#deadlineMs = deadlineMs;
+    this.#limits = limits;
   }
 
   /** Number of unanswered publishes, except ephemeral ones. */
   get pending(): number {
     return this.#windowCount + this.#queuedCount;
+  }
+
+  /** Queries take their `ref` from here too, because an error names nothing else. */
+  nextRef(): number {
+    return ++this.#lastRef;
   }
 
   publish(
@@ -84,12 +80,12 @@ export class PublishSender {
       this.#ephemerals.push(publish);
       return this.#requestFlush();
     }
-    if (this.#queuedCount >= this.#options.queueMax) {
-      const why = `${this.#options.queueMax} publishes are already waiting; the message is not stored`;
+    if (this.#queuedCount >= this.#limits.queueMax) {
+      const why = `${this.#limits.queueMax} publishes are already waiting; the message is not stored`;
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
     const queue = this.#queues.get(channel) ?? this.#addQueue(channel);
-    queue.add(new PendingPublish(channel, data, id, done, now + this.#options.deadlineMs, kind));
+    queue.add(new PendingPublish(channel, data, id, done, now + this.#deadlineMs, kind));
     this.#queuedCount++;
     this.#schedule(queue);
   }
@@ -136,11 +132,6 @@ export class PublishSender {
     return true;
   }
 
-  /** The whole frame was refused. */
-  onError(ref: number, error: ErrorBody, now: number): boolean {
-    return this.onAnswer(ref, [], now, error);
-  }
-
   /** Publishes in flight on this connection may or may not be stored, so they are sent again. */
   onConnectionLost(conn: ConnectionId, now: number): void {
     for (const frame of this.#frames.values()) if (frame.conn === conn) this.#abandon(frame, now);
@@ -181,7 +172,7 @@ export class PublishSender {
   }
 
   #addQueue(channel: string): PublishQueue {
-    if (this.#queues.size >= this.#options.queuesMax) this.#deleteIdleQueue();
+    if (this.#queues.size >= this.#limits.queuesMax) this.#deleteIdleQueue();
     const queue = new PublishQueue(channel, this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#queues.set(channel, queue);
     return queue;
@@ -197,7 +188,7 @@ export class PublishSender {
   }
 
   #fillWindow(queue: PublishQueue): void {
-    while (this.#windowCount < this.#options.windowMax && queue.takeNext() !== undefined) {
+    while (this.#windowCount < this.#limits.windowMax && queue.takeNext() !== undefined) {
       this.#windowCount++;
       this.#queuedCount--;
     }
@@ -220,7 +211,7 @@ export class PublishSender {
   }
 
   #send(conn: ConnectionId, { publishes }: FrameDraft, now: number): void {
-    const ref = this.#nextRef();
+    const ref = this.nextRef();
     this.#frames.set(ref, { conn, ref, sentAt: now, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
     this.#ports.send(conn, { type: 'publish', ref, messages });

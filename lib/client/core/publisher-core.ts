@@ -2,19 +2,16 @@
  * The pure core of the app server's publisher. It fetches the table of slots, keeps a connection to each owner that it needs, and
  * sends every publish to the owner of its channel. If it cannot reach the owner, it uses any other node.
  */
-import type { Data, ServerMessage } from '../../wire/client.js';
-import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
-import type { MessageKind } from '../../wire/message-kind.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import type { ServerMessage } from '../../wire/client.js';
+import type { ErrorBody } from '../../wire/errors.js';
 import { slotOf } from '../../wire/slot.js';
-import { type BackoffOptions, backoffMs } from './backoff.js';
-import { errorOfClose, heartbeatAt, openMsAfter, reactionToClose, renewsTokenAfter } from './connection.js';
-import { CLIENT_LIMITS, NEVER } from './limits.js';
-import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
-import { PublishSender } from './publish-sender.js';
+import { backoffMs } from './backoff.js';
+import { BaseCore } from './base-core.js';
+import type { Connection } from './connection.js';
+import { NEVER, type PublishLimits } from './limits.js';
+import type { ConnectionId, ConnectionPorts, CoreOptions } from './ports.js';
 
-/** Maximum numbers of publishes in flight, of publishes queued behind them, and of channels with a publisher session. */
-const PUBLISH_LIMITS = { windowMax: 16_384, queueMax: 65_536, queuesMax: 16_384 };
+const PUBLISH_LIMITS: PublishLimits = { windowMax: 16_384, queueMax: 65_536, queuesMax: 16_384 };
 /** How often the table is fetched, unless it seems outdated earlier. */
 const TABLE_REFRESH_MS = 10_000;
 /** How soon the table is fetched again after a failed attempt or a lost connection. */
@@ -34,189 +31,54 @@ export interface ClusterTable {
 export interface PublisherPorts extends ConnectionPorts {
   /** The driver answers with `tableFetched`. */
   fetchTable(url: string): void;
-  /** For the option `token: 'callback'`: at the start, and when a token is refused. The driver answers with `setToken` or `tokenFailed`. */
-  requestToken(): void;
   /** The nodes refuse this publisher permanently. All publishes have ended. */
   onRefused(error: ErrorBody): void;
 }
 
-export interface PublisherCoreOptions extends BackoffOptions {
-  readonly urls: readonly string[];
-  readonly token: 'none' | 'callback' | { readonly value: string };
-  readonly publishDeadlineMs: number;
-}
-
-interface NodeConnection {
-  readonly url: string;
-  id: ConnectionId;
-  /** `greeting`: the publisher has sent `connect` and waits for `connected`. */
-  phase: 'opening' | 'greeting' | 'ready' | 'down';
-  phaseSince: number;
-  /** While `down`: when to open it again. */
+/** What the publisher knows of the node at one address. */
+interface Address {
+  /** Absent while there is none. */
+  connection?: Connection | undefined;
+  /** When to connect again. */
   retryAt: number;
+  /** Lost connections since the last one that was ready. */
   tries: number;
-  /** How many attempts to open it have timed out. */
   timeouts: number;
-  /** When the last message from the node arrived. */
-  heardAt: number;
-  /** When the last ping was sent. It is unanswered if nothing has arrived since. */
-  pingedAt: number;
 }
 
-export class PublisherCore {
+export class PublisherCore extends BaseCore {
   readonly #ports: PublisherPorts;
-  readonly #options: PublisherCoreOptions;
-  readonly #sender: PublishSender;
+  readonly #options: CoreOptions;
   /** By URL. */
-  readonly #connections = new Map<string, NodeConnection>();
-  readonly #byId = new Map<ConnectionId, NodeConnection>();
+  readonly #addresses = new Map<string, Address>();
   #table: ClusterTable | undefined;
   #nextFetchAt = 0;
   #fetching = false;
   #failedFetches = 0;
   /** When to try again to find connections for waiting publishes. */
   #retryAt = NEVER;
-  #lastId = 0;
-  #lastRef = 0;
-  #now = 0;
-  #token: string | undefined;
-  #tokenRequested = false;
-  #tokenTries = 0;
   #tokenFailures = 0;
-  /** Consecutive connections that a node has refused for now. */
-  #refusals = 0;
-  /** When to ask for another token. */
-  #tokenAt = NEVER;
-  #closed = false;
-  #refusal: ErrorBody | undefined;
 
-  constructor(options: PublisherCoreOptions, ports: PublisherPorts) {
-    if (options.urls.length === 0) throw new HalodError('bad-request', 'a publisher needs the address of a node');
+  constructor(options: CoreOptions, ports: PublisherPorts) {
+    super('publisher', options, ports, PUBLISH_LIMITS);
     this.#options = options;
     this.#ports = ports;
-    if (typeof options.token === 'object') this.#token = options.token.value;
-    const limits = { deadlineMs: options.publishDeadlineMs, ...PUBLISH_LIMITS };
-    this.#sender = new PublishSender(ports, limits, () => ++this.#lastRef);
-  }
-
-  get table(): ClusterTable | undefined {
-    return this.#table;
-  }
-
-  get pending(): number {
-    return this.#sender.pending;
-  }
-
-  get isClosed(): boolean {
-    return this.#closed;
   }
 
   start(now: number): void {
-    this.#now = now;
-    if (this.#options.token === 'callback') this.#requestToken();
+    this.token.request();
     this.#fetchTable();
     this.#connectTo(this.#options.urls[0]!, now);
   }
 
-  publish(
-    channel: string,
-    data: Data,
-    id: string | undefined,
-    done: PublishDone,
-    now: number,
-    kind?: MessageKind,
-  ): void {
-    if (this.#closed)
-      throw new HalodError(this.#refusal?.code ?? 'bad-request', this.#refusal?.message ?? 'the publisher is closed');
-    this.#sender.publish(channel, data, id, done, now, kind);
-  }
-
   flush(now: number): void {
-    this.#now = now;
-    this.#sender.flush(this.#route, now);
+    this.sender.flush((channel) => this.#route(channel, now), now);
   }
 
-  // events of connections
-
-  onOpen(conn: ConnectionId, now: number): void {
-    const connection = this.#byId.get(conn);
-    if (connection === undefined) return;
-    if (now - connection.phaseSince < CLIENT_LIMITS.openMs / 2) connection.timeouts = 0;
-    connection.phase = 'greeting';
-    connection.phaseSince = now;
-    connection.heardAt = now;
-    this.#ports.send(conn, {
-      type: 'connect',
-      // asks the node not to redirect
-      relay: true,
-      ...(this.#token === undefined ? {} : { token: this.#token }),
-    });
-  }
-
-  onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {
-    const connection = this.#byId.get(conn);
-    if (connection === undefined) return;
-    connection.heardAt = now;
-    switch (m.type) {
-      case 'published':
-        return void this.#sender.onAnswer(m.ref, m.results, now);
-      case 'connected':
-        connection.phase = 'ready';
-        connection.tries = 0;
-        this.#tokenTries = 0;
-        this.#refusals = 0;
-        if (this.#table?.iteration !== m.iteration) this.#fetchTable();
-        return this.#ports.flushSoon();
-      case 'error':
-        if (m.ref !== undefined) this.#sender.onError(m.ref, m.error, now);
-        else if (m.error.code === 'unauthorized' && connection.phase === 'ready') this.#requestToken();
-        return;
-      case 'redirect':
-      case 'subscribed':
-      case 'unsubscribed':
-      case 'message':
-      case 'gap':
-      case 'position':
-      case 'history':
-      case 'presence':
-      case 'members':
-      case 'members-changed':
-      case 'move':
-      case 'next':
-      case 'pong':
-        // a publisher has no subscriptions or queries, and ignores requests to move
-        return;
-      default:
-        m satisfies never;
-    }
-  }
-
-  onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
-    const connection = this.#byId.get(conn);
-    if (connection === undefined) return;
-    const isRefused = connection.phase === 'greeting' && code >= CLOSE.internal;
-    if (isRefused && renewsTokenAfter(++this.#refusals)) this.#requestToken();
-    this.#onDown(connection, now);
-    const reaction = reactionToClose(code);
-    // another connection was refused with this token before, so a new one has been or will be requested
-    if (reaction === 'token' && this.#waitsForToken) return;
-    if (
-      reaction === 'token' &&
-      this.#options.token === 'callback' &&
-      this.#tokenTries++ < CLIENT_LIMITS.tokenTriesMax
-    ) {
-      this.#token = undefined;
-      if (this.#tokenTries === 1) this.#requestToken();
-      else this.#tokenAt = now + CLIENT_LIMITS.tokenRetryMs * (1 + this.#ports.random.next());
-      return;
-    }
-    if (reaction === 'stop' || reaction === 'token') {
-      const error = new HalodError(errorOfClose(code), reason || `the node refused this publisher (${code})`).toBody();
-      this.close(error);
-      return this.#ports.onRefused(error);
-    }
-    this.#nextFetchAt = Math.min(this.#nextFetchAt, now + TABLE_RETRY_MS);
-    this.#ports.flushSoon();
+  /** The URL of the node that owns the channel, if it is known. */
+  ownerOf(channel: string): string | undefined {
+    const table = this.#table;
+    return table?.nodes[table.owners[slotOf(channel, table.slots)] ?? -1]?.url;
   }
 
   /** `table` is undefined if the request failed. */
@@ -232,172 +94,101 @@ export class PublisherCore {
     this.#ports.flushSoon();
   }
 
-  setToken(token: string, now: number): void {
-    this.#token = token;
-    this.#tokenRequested = false;
+  override setToken(token: string, now: number): void {
+    super.setToken(token, now);
     this.#tokenFailures = 0;
-    this.#tokenAt = NEVER;
-    for (const connection of this.#connections.values()) {
-      if (connection.phase === 'ready') this.#ports.send(connection.id, { type: 'refresh', token });
-    }
-    this.#now = now;
     this.#ports.flushSoon();
   }
 
   /** The application has given no token, so it is asked again later. */
-  tokenFailed(now: number): void {
-    this.#tokenRequested = false;
-    this.#tokenAt = now + backoffMs(this.#options, this.#tokenFailures++, this.#ports.random.next());
+  tokenFailed(_reason: string, now: number): void {
+    this.token.onAnswer(now + backoffMs(this.#options, this.#tokenFailures++, this.#ports.random.next()));
+  }
+
+  // events of connections
+
+  protected greeting(): object {
+    return {};
+  }
+
+  /** A publisher has no subscriptions or queries, and ignores requests to move. */
+  protected handle(c: Connection, m: ServerMessage, now: number): void {
+    if (m.type !== 'connected') return;
+    c.onConnected(m, now);
+    this.#addresses.get(c.url)!.tries = 0;
+    if (this.#table?.iteration !== m.iteration) this.#fetchTable();
+    this.#ports.flushSoon();
+  }
+
+  protected onLost(c: Connection, code: number, reason: string, now: number): void {
+    const { tries } = this.#addresses.get(c.url)!;
+    const retryAt = now + backoffMs(this.#options, tries, this.#ports.random.next());
+    this.#addresses.set(c.url, { retryAt, tries: tries + 1, timeouts: c.timeouts });
+    this.#retryAt = Math.min(this.#retryAt, retryAt);
+    if (this.token.isDoubtedAfter(c, code)) this.token.request();
+    if (this.handleRefusal(code, reason, now)) return;
+    this.#nextFetchAt = Math.min(this.#nextFetchAt, now + TABLE_RETRY_MS);
+    this.#ports.flushSoon();
+  }
+
+  protected onClosed(_reason: string, error: ErrorBody | undefined): void {
+    this.#nextFetchAt = NEVER;
+    this.#retryAt = NEVER;
+    if (error !== undefined) this.#ports.onRefused(error);
   }
 
   // time
 
-  nextWakeAt(): number {
-    let at = Math.min(this.#sender.nextWakeAt(), this.#retryAt, this.#tokenAt);
-    if (!this.#fetching) at = Math.min(at, this.#nextFetchAt);
-    for (const connection of this.#connections.values()) at = Math.min(at, this.#pingOrExpireAt(connection));
-    return at;
+  override nextWakeAt(): number {
+    return Math.min(super.nextWakeAt(), this.#retryAt, this.#fetching ? NEVER : this.#nextFetchAt);
   }
 
-  tick(now: number): void {
-    if (this.#closed) return;
-    this.#now = now;
-    if (!this.#fetching && now >= this.#nextFetchAt) this.#fetchTable();
-    for (const connection of this.#connections.values())
-      if (now >= this.#pingOrExpireAt(connection)) this.#pingOrExpire(connection, now);
-    this.#sender.tick(now);
-    if (now >= this.#tokenAt) this.#requestToken();
+  override tick(now: number): void {
+    if (this.isClosed) return;
+    if (now >= this.#nextFetchAt) this.#fetchTable();
+    super.tick(now);
     if (now < this.#retryAt) return;
     this.#retryAt = NEVER;
     if (this.pending > 0) this.#ports.flushSoon();
   }
 
-  /** `error`: why the nodes refuse this publisher permanently, if they do. */
-  close(error?: ErrorBody): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#refusal = error;
-    this.#nextFetchAt = NEVER;
-    this.#retryAt = NEVER;
-    this.#tokenAt = NEVER;
-    for (const connection of this.#connections.values()) {
-      if (connection.phase !== 'down') this.#ports.close(connection.id, CLOSE.normal, 'closed by the application');
-    }
-    this.#connections.clear();
-    this.#byId.clear();
-    this.#sender.close(error);
-  }
-
   // routing
 
   /** Returns the connection to the owner, or else any other; null if none is ready, or to wait a moment for the owner's. */
-  readonly #route = (channel: string): ConnectionId | null => {
-    const owner = this.#ownerUrl(channel);
+  #route(channel: string, now: number): ConnectionId | null {
+    const owner = this.ownerOf(channel);
     if (owner !== undefined) {
-      const connection = this.#connectTo(owner, this.#now);
-      if (connection.phase === 'ready') return connection.id;
-      if (connection.phase !== 'down' && connection.tries === 0 && this.#now < connection.phaseSince + OWNER_CONNECT_MS)
-        return null;
+      const { connection, tries } = this.#connectTo(owner, now);
+      if (connection?.phase === 'ready') return connection.id;
+      if (connection !== undefined && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS) return null;
     }
-    for (const connection of this.#connections.values()) if (connection.phase === 'ready') return connection.id;
-    for (const url of this.#options.urls) this.#connectTo(url, this.#now);
+    for (const c of this.connections.values()) if (c.phase === 'ready') return c.id;
+    for (const url of this.#options.urls) this.#connectTo(url, now);
     return null;
-  };
-
-  #ownerUrl(channel: string): string | undefined {
-    const table = this.#table;
-    if (table === undefined) return undefined;
-    return table.nodes[table.owners[slotOf(channel, table.slots)] ?? -1]?.url;
   }
 
-  /** Returns the connection to a node, and first opens it if it is down and its backoff is over. */
-  #connectTo(url: string, now: number): NodeConnection {
-    let connection = this.#connections.get(url);
-    if (connection === undefined) {
-      connection = {
-        url,
-        id: 0,
-        phase: 'down',
-        phaseSince: 0,
-        retryAt: 0,
-        tries: 0,
-        timeouts: 0,
-        heardAt: now,
-        pingedAt: 0,
-      };
-      this.#connections.set(url, connection);
-    }
-    if (connection.phase === 'down' && now >= connection.retryAt && !this.#waitsForToken) {
-      connection.id = ++this.#lastId;
-      connection.phase = 'opening';
-      connection.phaseSince = now;
-      this.#byId.set(connection.id, connection);
-      this.#retryAt = Math.min(this.#retryAt, now + OWNER_CONNECT_MS);
-      this.#ports.open(connection.id, url);
-    }
-    return connection;
+  /** Opens a connection to the node if there is none and its backoff is over. */
+  #connectTo(url: string, now: number): Address {
+    const address = this.#addresses.get(url) ?? { retryAt: 0, tries: 0, timeouts: 0 };
+    if (address.connection !== undefined || now < address.retryAt || this.token.isMissing) return address;
+    this.#addresses.set(url, address);
+    this.#retryAt = Math.min(this.#retryAt, now + OWNER_CONNECT_MS);
+    address.connection = this.open({ url, relay: true, timeouts: address.timeouts }, now);
+    return address;
   }
 
-  get #waitsForToken(): boolean {
-    return this.#options.token === 'callback' && this.#token === undefined;
-  }
-
-  #onDown(connection: NodeConnection, now: number): void {
-    this.#byId.delete(connection.id);
-    connection.phase = 'down';
-    connection.retryAt = now + backoffMs(this.#options, connection.tries++, this.#ports.random.next());
-    this.#retryAt = Math.min(this.#retryAt, connection.retryAt);
-    this.#sender.onConnectionLost(connection.id, now);
-  }
-
-  /** Forgets lost connections to nodes that have left the cluster, except to the configured addresses. */
+  /** Forgets nodes that have left the cluster and have no connection, except those at the configured addresses. */
   #forgetFormerMembers(table: ClusterTable): void {
-    const members = new Set(table.nodes.map((node) => node.url));
-    for (const [url, connection] of this.#connections) {
-      if (connection.phase === 'down' && !members.has(url) && !this.#options.urls.includes(url))
-        this.#connections.delete(url);
-    }
-  }
-
-  #pingOrExpireAt(connection: NodeConnection): number {
-    switch (connection.phase) {
-      case 'down':
-        return NEVER;
-      case 'opening':
-        return connection.phaseSince + openMsAfter(connection.timeouts);
-      case 'greeting':
-        return connection.phaseSince + CLIENT_LIMITS.connectMs;
-      case 'ready':
-        return heartbeatAt(connection, PUBLIC_LIMITS.clientPingMs, this.#sender.unansweredSince(connection.id));
-    }
-  }
-
-  /** Pings a silent connection. Closes it if the last ping, or the handshake, was not answered in time. */
-  #pingOrExpire(connection: NodeConnection, now: number): void {
-    if (connection.phase === 'ready' && connection.pingedAt <= connection.heardAt) {
-      connection.pingedAt = now;
-      return this.#ports.send(connection.id, { type: 'ping' });
-    }
-    if (connection.phase === 'opening') connection.timeouts++;
-    this.#ports.close(connection.id, CLOSE.timeout, 'no answer in time');
-    this.onClose(connection.id, CLOSE.timeout, 'no answer in time', now);
+    const kept = new Set([...table.nodes.map((node) => node.url), ...this.#options.urls]);
+    for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);
   }
 
   /** Fetches the table, after each failure from the next node: first connected ones, then configured ones, then others. */
   #fetchTable(): void {
-    if (this.#fetching || this.#closed) return;
+    if (this.#fetching || this.isClosed) return;
     this.#fetching = true;
-    const ready = [...this.#connections.values()]
-      .filter((connection) => connection.phase === 'ready')
-      .map((connection) => connection.url);
+    const ready = [...this.connections.values()].filter((c) => c.phase === 'ready').map((c) => c.url);
     const urls = [...new Set([...ready, ...this.#options.urls, ...(this.#table?.nodes.map((node) => node.url) ?? [])])];
     this.#ports.fetchTable(urls[this.#failedFetches % urls.length]!);
-  }
-
-  #requestToken(): void {
-    this.#tokenAt = NEVER;
-    if (this.#tokenRequested || this.#options.token !== 'callback') return;
-    this.#tokenRequested = true;
-    this.#ports.requestToken();
   }
 }

@@ -3,7 +3,7 @@
  * After a change, a new request continues from the channels' positions, and the client's core drops what arrives twice.
  */
 import { isStartWord } from '../../wire/after.js';
-import type { After, ServerMessage } from '../../wire/client.js';
+import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
 import { formatStreamPosition } from '../../wire/position.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
@@ -228,7 +228,7 @@ export class HttpReader {
     const channels = batch.map(([channel]) => ({
       channel,
       after: this.#afterOf(channel),
-      presence: this.#context.presenceOf(channel),
+      presence: this.#presenceOf(channel),
     }));
     const isPost = this.#mayPost && (waitMs === BRIEF_WAIT_MS || !this.#fitsUrl(batch));
     const url = this.#host.urlFor(path, [parameter, ...(isPost ? [] : this.#queryOf(batch))]);
@@ -260,7 +260,11 @@ export class HttpReader {
 
   #afterOf(channel: string): After {
     const { after = 'now', isStreamed } = this.#wanted.get(channel) ?? {};
-    return (isStreamed && this.#context.positionOf(channel)) || after;
+    return (isStreamed && this.#context.readerOf!(channel)?.knownPosition) || after;
+  }
+
+  #presenceOf(channel: string): PresenceRequest | undefined {
+    return this.#context.readerOf!(channel)?.members?.requestAt(performance.now());
   }
 
   /** A word such as `now`, or '' for a position. */
@@ -286,7 +290,7 @@ export class HttpReader {
   }
 
   #queryOf(batch: Batch): UrlQuery {
-    const presence = batch.map(([channel]) => [channel, this.#context.presenceOf(channel)]).filter(([, each]) => each);
+    const presence = batch.map(([channel]) => [channel, this.#presenceOf(channel)]).filter(([, each]) => each);
     const after =
       this.#wordOf(batch[0]![0]) ||
       formatStreamPosition(this.#withOwnChannel(batch), (channel) => positionAt(this.#afterOf(channel)));

@@ -3,7 +3,8 @@
  * HTTP it consists of many requests, but the client's core sees no difference.
  */
 
-import type { ClientMessage, PresenceRequest, ServerMessage } from '../../wire/client.js';
+import type { ClientMessage, ServerMessage } from '../../wire/client.js';
+import type { ChannelReader } from '../core/reader.js';
 
 export type TransportName = 'websocket' | 'sse' | 'poll';
 
@@ -29,10 +30,8 @@ export interface TransportContext {
   parseJson(text: string): unknown;
   /** Milliseconds since this client was created. The node refuses it if the app has disconnected its user since then. */
   clientAgeMs(): number;
-  /** The client's position in a channel; undefined before it is known. */
-  positionOf(channel: string): string | undefined;
-  /** The client's presence request for a channel; undefined if it has none. */
-  presenceOf(channel: string): PresenceRequest | undefined;
+  /** Where the client is in a channel, and what it wants to know of it. A publisher reads no channels. */
+  readerOf?(channel: string): Pick<ChannelReader, 'knownPosition' | 'members'> | undefined;
 }
 
 export type OpenTransport = (url: string, events: TransportEvents, context: TransportContext) => TransportConnection;

@@ -1,0 +1,168 @@
+/**
+ * What the pure cores of the client and of the publisher do alike: they open connections, greet the node with their token, ping
+ * it, give it up if it is silent, and publish. They differ in where they connect, and in which connection a publish takes.
+ */
+import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
+import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
+import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
+import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
+import type { ConnectionId, ConnectionPorts, CoreOptions } from './ports.js';
+import { PublishSender } from './publish-sender.js';
+import { Token } from './token.js';
+
+export abstract class BaseCore {
+  readonly token: Token;
+  /** The connections that have not ended, the oldest first. */
+  readonly connections = new Map<ConnectionId, Connection>();
+  protected readonly sender: PublishSender;
+  readonly #name: string;
+  readonly #ports: ConnectionPorts;
+  #lastId = 0;
+  /** The error of each call once the core is closed. */
+  #closedError: HalodError | undefined;
+
+  /** `name` is for error messages. */
+  constructor(name: string, options: CoreOptions, ports: ConnectionPorts, limits: PublishLimits) {
+    this.#name = name;
+    this.#ports = ports;
+    this.token = new Token(options, ports);
+    this.sender = new PublishSender(ports, options.publishDeadlineMs ?? CLIENT_LIMITS.publishDeadlineMs, limits);
+  }
+
+  abstract start(now: number): void;
+  /** Sends the publishes of this turn, and earlier ones that had to wait. */
+  abstract flush(now: number): void;
+  abstract tokenFailed(reason: string, now: number): void;
+  /** The fields of `connect` other than the token and `relay`. */
+  protected abstract greeting(c: Connection): Pick<ClientMessageOf<'connect'>, 'user' | 'after'>;
+  /** Gets each message, unless it is about publishes or the token. */
+  protected abstract handle(c: Connection, m: ServerMessage, now: number): void;
+  /** The connection has ended, other than by `disconnect`. */
+  protected abstract onLost(c: Connection, code: number, reason: string, now: number): void;
+  protected abstract onClosed(reason: string, error: ErrorBody | undefined): void;
+
+  get isClosed(): boolean {
+    return this.#closedError !== undefined;
+  }
+
+  /** Number of publishes without an answer, except ephemeral ones. */
+  get pending(): number {
+    return this.sender.pending;
+  }
+
+  publish(...publish: Parameters<PublishSender['publish']>): void {
+    this.assertOpen();
+    this.sender.publish(...publish);
+  }
+
+  setToken(token: string, _now: number): void {
+    this.token.set(token);
+    this.token.onAnswer();
+    for (const c of this.connections.values()) if (c.phase === 'ready') c.send({ type: 'refresh', token });
+  }
+
+  /** `error`: why the nodes refuse it permanently, if they do. */
+  close(reason = 'closed by the application', error?: ErrorBody): void {
+    if (this.isClosed) return;
+    this.#closedError = new HalodError(error?.code ?? 'bad-request', error?.message ?? `the ${this.#name} is closed`);
+    this.token.onAnswer();
+    for (const c of this.connections.values()) this.disconnect(c, CLOSE.normal, reason);
+    this.sender.close(error);
+    this.onClosed(reason, error);
+  }
+
+  // events of connections
+
+  onOpen(conn: ConnectionId, now: number): void {
+    const c = this.connections.get(conn);
+    if (c?.phase !== 'opening') return;
+    c.onOpen(now);
+    const token = this.token.value;
+    c.send({ type: 'connect', ...this.greeting(c), ...(token && { token }), ...(c.relay && { relay: true }) });
+  }
+
+  onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {
+    const c = this.connections.get(conn);
+    if (c === undefined || c.phase === 'opening') return;
+    c.heardAt = now;
+    if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
+    if (m.type === 'error' && this.#handleError(c, m, now)) return;
+    if (m.type === 'connected') this.token.onAccepted();
+    this.handle(c, m, now);
+  }
+
+  onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
+    const c = this.connections.get(conn);
+    if (c === undefined) return;
+    this.#forget(c);
+    this.onLost(c, code, reason, now);
+  }
+
+  // time
+
+  nextWakeAt(): number {
+    let at = Math.min(this.sender.nextWakeAt(), this.token.requestAt);
+    for (const c of this.connections.values()) at = Math.min(at, c.dueAt(this.sender.unansweredSince(c.id)));
+    return at;
+  }
+
+  tick(now: number): void {
+    if (now >= this.token.requestAt) this.token.request();
+    for (const c of this.connections.values()) {
+      if (now >= c.dueAt(this.sender.unansweredSince(c.id)) && !c.ping(now)) this.expire(c, now);
+    }
+    this.sender.tick(now);
+  }
+
+  // for the code that chooses where to connect
+
+  open(target: ConnectionTarget, now: number): Connection {
+    const c = new Connection(++this.#lastId, target, this.#ports, now);
+    this.connections.set(c.id, c);
+    this.#ports.open(c.id, c.url);
+    return c;
+  }
+
+  disconnect(c: Connection, code: number, reason: string): void {
+    this.#ports.close(c.id, code, reason);
+    this.#forget(c);
+  }
+
+  /** Gives up a connection that has not answered in time. */
+  expire(c: Connection, now: number): void {
+    c.onTimeout();
+    this.disconnect(c, CLOSE.timeout, 'no answer in time');
+    this.onLost(c, c.phase === 'ready' ? CLOSE.timeout : CLOSED_ABNORMALLY, 'no answer in time', now);
+  }
+
+  /** If the close code says that connecting again would not help, gets a new token or else closes the core, and returns true. */
+  handleRefusal(code: number, reason: string, now: number): boolean {
+    const reaction = reactionToClose(code);
+    if (reaction !== 'token' && reaction !== 'stop') return false;
+    if (reaction === 'token' && this.token.onRefused(now)) return true;
+    const why = `the node refused this ${this.#name} (${code}${reason && `: ${reason}`})`;
+    this.close(why, new HalodError(errorOfClose(code), reason || why).toBody());
+    return true;
+  }
+
+  protected assertOpen(): void {
+    if (this.#closedError) throw new HalodError(this.#closedError.code, this.#closedError.message);
+  }
+
+  /** Returns false if the error is about neither a publish nor a token that can be replaced. */
+  #handleError(c: Connection, { ref, channel, error }: ServerMessageOf<'error'>, now: number): boolean {
+    if (ref !== undefined) return this.sender.onAnswer(ref, [], now, error);
+    if (channel !== undefined || error.code !== 'unauthorized') return false;
+    // before `connected`, the node also closes the connection, and then `handleRefusal` asks for a new token
+    if (c.phase !== 'ready') return true;
+    // if the new token is refused too, asking for one after another would flood the application
+    const isRepeated = now - c.refusedAt < CLIENT_LIMITS.tokenRetryMs;
+    c.refusedAt = now;
+    return !isRepeated && this.token.request();
+  }
+
+  #forget(c: Connection): void {
+    this.connections.delete(c.id);
+    this.sender.onConnectionLost(c.id, c.heardAt);
+  }
+}

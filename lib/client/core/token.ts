@@ -1,0 +1,85 @@
+/** The token that connections bring, and when to ask the application for a new one. */
+import { CLOSE } from '../../wire/errors.js';
+import { backoffMs } from './backoff.js';
+import type { Connection } from './connection.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
+import type { ConnectionPorts, CoreOptions } from './ports.js';
+
+export class Token {
+  readonly #options: CoreOptions;
+  readonly #ports: ConnectionPorts;
+  readonly #isRenewable: boolean;
+  #value: string | undefined;
+  #isRequested = false;
+  #requestAt = NEVER;
+  /** Consecutive tokens that a node has refused. */
+  #tries = 0;
+  /** Consecutive connections that a node has refused for now. */
+  #refusals = 0;
+
+  constructor(options: CoreOptions, ports: ConnectionPorts) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#isRenewable = options.token === 'callback';
+    if (typeof options.token === 'object') this.#value = options.token.value;
+  }
+
+  get value(): string | undefined {
+    return this.#value;
+  }
+
+  /** The application has to give a token before a connection is opened. */
+  get isMissing(): boolean {
+    return this.#isRenewable && this.#value === undefined;
+  }
+
+  get requestAt(): number {
+    return this.#requestAt;
+  }
+
+  /** Asks the application for a new token. Returns false if it cannot give one. */
+  request(): boolean {
+    this.#requestAt = NEVER;
+    if (this.#isRenewable && !this.#isRequested) this.#ports.requestToken();
+    this.#isRequested = true;
+    return this.#isRenewable;
+  }
+
+  /** `value` is undefined to do without the current token from now on. */
+  set(value: string | undefined): void {
+    if (this.#isRenewable) this.#value = value;
+  }
+
+  /** The application has answered. It is asked again at `retryAt`. */
+  onAnswer(retryAt = NEVER): void {
+    this.#isRequested = false;
+    this.#requestAt = retryAt;
+  }
+
+  onAccepted(): void {
+    this.#tries = 0;
+    this.#refusals = 0;
+  }
+
+  /** A node has closed a connection because of the token. Returns false if there will be no new one. */
+  onRefused(now: number): boolean {
+    // another connection was refused with this token before, so a new one has been or will be requested
+    if (this.isMissing) return true;
+    if (!this.#isRenewable || this.#tries++ >= CLIENT_LIMITS.tokenTriesMax) return false;
+    this.#value = undefined;
+    if (this.#tries === 1) return this.request();
+    const waitMs = backoffMs(this.#options, this.#tries - 2, this.#ports.random.next());
+    this.#requestAt = now + CLIENT_LIMITS.tokenRetryMs + waitMs;
+    return true;
+  }
+
+  /**
+   * Counts connections that were refused with 45xx, and returns whether to try a new token. This one may be signed with a key that
+   * was replaced, or not be valid yet, and then a new one would not be either. So each is kept for longer than the last.
+   */
+  isDoubtedAfter(c: Connection, code: number): boolean {
+    if (c.phase !== 'greeting' || code < CLOSE.internal) return false;
+    const refusals = ++this.#refusals;
+    return refusals === 1 || (refusals >= 16 && Number.isInteger(Math.log2(refusals)));
+  }
+}
