@@ -12,20 +12,13 @@ import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { PositionVector } from './core/position-vector.js';
 import { ChannelReader, forApplication } from './core/reader.js';
-import type { Subscribed, Subscription } from './subscription.js';
-
-export interface CatchUpParent {
-  /** The subscription has found a gap that the client's other subscriptions do not have. */
-  emitGap(gap: ClientGap): void;
-  /** A subscription that `ready()` may have waited for is active or closed. */
-  onActive(): void;
-}
+import type { ClientCalls, Subscribed, Subscription } from './subscription.js';
 
 export class CatchUp {
   /** The subscription knows where it begins, so it gets every message that is published from now on. */
   isActive: boolean;
   readonly #subscription: Subscription;
-  readonly #parent: CatchUpParent;
+  readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
@@ -37,9 +30,9 @@ export class CatchUp {
   #onCaughtUp: (() => void) | undefined;
 
   /** `progress` says which messages the subscription already has, if it is not new. */
-  constructor(subscription: Subscription, parent: CatchUpParent, after: After, progress?: ExportedChannel) {
+  constructor(subscription: Subscription, calls: ClientCalls, after: After, progress?: ExportedChannel) {
     this.#subscription = subscription;
-    this.#parent = parent;
+    this.#calls = calls;
     this.isActive = progress !== undefined;
     this.#reader = new ChannelReader(subscription.channel, after, progress);
     subscription.reader = this.#reader;
@@ -136,12 +129,12 @@ export class CatchUp {
     if (!this.isActive) {
       this.isActive = true;
       this.#subscription.onSubscribed({ channel, position, recovered: !page.gap });
-      this.#parent.onActive();
+      this.#calls.onActive();
     }
     if (page.gap) {
       const gap = { channel, reason: 'age', position } as const;
       this.#reportGap(gap);
-      this.#parent.emitGap(gap);
+      this.#calls.emitGap(gap);
     }
     const deletions = [...(page.deleted ?? [])];
     for (const message of page.messages) {

@@ -239,7 +239,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #check(hasNetworkChanged: boolean): void {
-    this.#runtime.run((now) => this.#core.check(hasNetworkChanged, now));
+    this.#runtime.run((now) => this.#core.manager.check(hasNetworkChanged, now));
   }
 
   #onState(state: ClientState): void {

@@ -1,37 +1,29 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
 import type { After, WireMessage } from '../wire/client.js';
 import type { Presence } from '../wire/queries.js';
-import { CatchUp, type CatchUpParent } from './catch-up.js';
+import { CatchUp } from './catch-up.js';
 import type { MembersChange } from './core/channel-members.js';
-import type { ClientCore } from './core/core.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import type { ChannelReader } from './core/reader.js';
 import { type ClientCalls, type Subscribed, Subscription, type SubscriptionParent } from './subscription.js';
-
-/** What a `SharedChannel` needs from the client. */
-export interface SharedChannelParent extends ClientCalls, CatchUpParent {
-  readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
-  /** Called when no subscription is left. */
-  stopReading(): void;
-}
 
 const UNCHANGED: MembersChange = { joined: [], updated: [], left: [] };
 
 export class SharedChannel implements SubscriptionParent {
   readonly channel: string;
-  readonly #parent: SharedChannelParent;
+  presence: Presence | undefined;
+  readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
   /** Each with a `CatchUp` if it has ever been behind. */
   readonly #subscriptions = new Map<Subscription, CatchUp | undefined>();
   #lastSubscribed: Subscribed | undefined;
-  #presence: Presence | undefined;
   /** The client has stopped reading the channel for these subscriptions. Later ones get a new `SharedChannel`. */
   #hasEnded = false;
 
-  constructor(channel: string, parent: SharedChannelParent) {
+  constructor(channel: string, calls: ClientCalls) {
     this.channel = channel;
-    this.#parent = parent;
-    this.#reader = parent.core.readers.get(channel)!;
+    this.#calls = calls;
+    this.#reader = calls.core.readers.get(channel)!;
   }
 
   /** Every subscription knows where it begins. */
@@ -41,16 +33,16 @@ export class SharedChannel implements SubscriptionParent {
 
   /** The first subscription starts together with the client's reader. A later one, or one that `isApart`, may start elsewhere. */
   subscribe(after: After | undefined, isApart = false): Subscription {
-    const subscription = new Subscription(this.channel, this, this.#parent, this.#reader);
+    const subscription = new Subscription(this.channel, this, this.#calls, this.#reader);
     const start = this.#subscriptions.size === 0 && !(isApart && after) ? undefined : this.#separateStart(after);
-    this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#parent, start));
+    this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#calls, start));
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
-    if (start === undefined && subscribed !== undefined && this.#parent.core.isFullySubscribed) {
+    if (start === undefined && subscribed !== undefined && this.#calls.core.isFullySubscribed) {
       const position = subscription.position ?? subscribed.position;
       queueMicrotask(() => subscription.onSubscribed({ ...subscribed, position }));
     }
-    const presence = this.#presence;
+    const { presence } = this;
     if (presence !== undefined) queueMicrotask(() => subscription.onMembers(UNCHANGED, presence));
     return subscription;
   }
@@ -61,7 +53,7 @@ export class SharedChannel implements SubscriptionParent {
     if (after !== undefined && after !== 'now') return after;
     // both take their start from the client's options
     if (after === undefined && reader.hasDefaultStart && !reader.startsNow) return undefined;
-    const isInterrupted = reader.started && !this.#parent.core.isFullySubscribed;
+    const isInterrupted = reader.started && !this.#calls.core.isFullySubscribed;
     return reader.startsNow && !isInterrupted ? undefined : 'now';
   }
 
@@ -81,7 +73,7 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   onMembers(change: MembersChange, presence: Presence): void {
-    this.#presence = presence;
+    this.presence = presence;
     for (const subscription of this.#subscriptions.keys()) subscription.onMembers(change, presence);
   }
 
@@ -102,14 +94,14 @@ export class SharedChannel implements SubscriptionParent {
     const catchUp = this.#subscriptions.get(subscription);
     if (catchUp !== undefined) return catchUp.fallBehind();
     const progress = this.#reader.export();
-    this.#subscriptions.set(subscription, new CatchUp(subscription, this.#parent, progress.position, progress));
+    this.#subscriptions.set(subscription, new CatchUp(subscription, this.#calls, progress.position, progress));
   }
 
   endSubscription(subscription: Subscription, error?: Error): void {
     if (!this.#hasEnded) {
       this.#subscriptions.delete(subscription);
-      if (this.#subscriptions.size === 0) this.#parent.stopReading();
-      else this.#parent.onActive();
+      if (this.#subscriptions.size === 0) this.#calls.stopReading();
+      else this.#calls.onActive();
     }
     subscription.end(error);
   }
@@ -117,9 +109,5 @@ export class SharedChannel implements SubscriptionParent {
   /** For `exportState`: the subscription that is furthest behind. One that nobody reads yet only counts if there is no other. */
   export(): ExportedChannel {
     return [...this.#subscriptions.keys()].reduce((a, b) => (b.lag > a.lag ? b : a)).export();
-  }
-
-  get presence(): Presence | undefined {
-    return this.#presence;
   }
 }

@@ -6,6 +6,7 @@ import { Backlog, gapError, type Unread, warnUnheard } from '../wire/backlog.js'
 import type { After, PresentMember, PublishedResult, WireMessage } from '../wire/client.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
+import type { ClientCore } from './core/core.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { type ChannelReader, positionBefore } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
@@ -59,19 +60,24 @@ export interface SubscriptionParent {
   readonly presence: Presence | undefined;
 }
 
-/** The calls that a subscription passes on to its client. */
+/** What the subscriptions to one channel need from their client. */
 export interface ClientCalls {
   readonly client: {
     publish(channel: string, data: unknown, options?: PublishOptions): Promise<PublishedResult>;
     history(channel: string, options?: HistoryOptions): Promise<History>;
     presence(channel: string): Promise<Presence>;
   };
+  readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   /** Changes this client's state in the channel. */
   setPresence(state: object): void;
   /** Whether the client has a listener for the gaps of all channels. */
   readonly listensToGaps: () => boolean;
   /** Lets the client emit a gap that only one subscription has. */
   emitGap(gap: ClientGap): void;
+  /** A subscription that `ready()` may have waited for is active or closed. */
+  onActive(): void;
+  /** No subscription is left. */
+  stopReading(): void;
 }
 
 /** `T` is the type of the data in this channel, which the client does not check. */

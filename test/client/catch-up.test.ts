@@ -1,7 +1,8 @@
 /** A subscription that reads the history while messages arrive, with a scripted history. */
 import test from 'ava';
 import { ChannelReader } from '../../lib/client/core/reader.js';
-import { SharedChannel, type SharedChannelParent } from '../../lib/client/shared-channel.js';
+import { SharedChannel } from '../../lib/client/shared-channel.js';
+import type { ClientCalls } from '../../lib/client/subscription.js';
 import type { HistoryOptions } from '../../lib/wire/queries.js';
 import { FILLING, PADDING } from './cluster.js';
 import { L1, message } from './script.js';
@@ -30,7 +31,7 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
   };
   const readers = new Map([['log', new ChannelReader('log', 'now')]]);
   const parent = { client: { history }, core: { readers, isFullySubscribed: false }, onActive: () => undefined };
-  const channel = new SharedChannel('log', parent as unknown as SharedChannelParent);
+  const channel = new SharedChannel('log', parent as unknown as ClientCalls);
   channel.subscribe('now');
   const loop = channel.subscribe('start')[Symbol.asyncIterator]();
   await new Promise((resolve) => setImmediate(resolve));

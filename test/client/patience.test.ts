@@ -110,7 +110,7 @@ for (const [hint, waitMs] of [
 ] as const) {
   test(`if ${hint}, a silent connection is replaced after ${waitMs} ms`, (t) => {
     const s = reading();
-    s.core.check(waitMs === 0, s.now);
+    s.core.manager.check(waitMs === 0, s.now);
     s.advance(waitMs);
     t.is(s.accept().id, 2);
     t.like(s.newestConnection.sent.at(-1), { type: 'subscribe', after: `1~${L1}.1` });
@@ -122,7 +122,7 @@ for (const [hint, waitMs] of [
 
 test('a doubted connection that answers is kept', (t) => {
   const s = reading();
-  s.core.check(false, s.now);
+  s.core.manager.check(false, s.now);
   s.advance(100);
   s.receive(s.newestConnection, { type: 'pong' });
   s.advance(20_000);
@@ -131,7 +131,7 @@ test('a doubted connection that answers is kept', (t) => {
 
 test('a client that has gone offline says so, and connects at once when it is online again', (t) => {
   const s = reading();
-  s.core.check(false, s.now);
+  s.core.manager.check(false, s.now);
   s.advance(CLIENT_LIMITS.doubtMs);
   s.lose(s.newestConnection);
   t.is(s.core.state.state, 'connecting');
@@ -139,7 +139,7 @@ test('a client that has gone offline says so, and connects at once when it is on
     advanceToAttempt(s);
     if (!isAttemptOpen) s.lose(s.newestConnection);
     const count = s.connections.length;
-    s.core.check(true, s.now);
+    s.core.manager.check(true, s.now);
     s.advance(0);
     t.is(s.connections.length, count + 1);
   }

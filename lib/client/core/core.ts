@@ -16,49 +16,44 @@ import type { ClientCoreOptions, ClientPorts, ClientState, ExportedState } from 
 const PUBLISH_LIMITS: PublishLimits = { windowMax: 1_024, queueMax: 16_384, queuesMax: 1_024 };
 
 export class ClientCore extends BaseCore implements ManagedCore {
+  readonly manager: ConnectionManager;
   readonly readers: ChannelReaders;
   readonly #ports: ClientPorts;
   readonly #options: ClientCoreOptions;
-  readonly #manager: ConnectionManager;
   readonly #queries: PendingQueries;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, restored?: ExportedState) {
     super('client', options, ports, PUBLISH_LIMITS);
     this.#options = options;
     this.#ports = ports;
-    this.#manager = new ConnectionManager(options, ports, this);
-    this.#queries = new PendingQueries((conn, query) => ports.send(conn, query));
-    this.readers = new ChannelReaders(options, ports, this, this.#manager, restored);
+    this.manager = new ConnectionManager(options, ports, this);
+    this.#queries = new PendingQueries(ports);
+    this.readers = new ChannelReaders(options, ports, this, this.manager, restored);
   }
 
   get state(): ClientState {
-    return this.#manager.state;
+    return this.manager.state;
   }
 
   /** The client is connected, and all its subscriptions are active. */
   get isFullySubscribed(): boolean {
-    return this.#manager.readyMain?.isFullySubscribed === true;
+    return this.manager.readyMain?.isFullySubscribed === true;
   }
 
   start(now: number): void {
-    this.#manager.start(now);
+    this.manager.start(now);
   }
 
   // time
 
   override nextWakeAt(): number {
-    return Math.min(
-      super.nextWakeAt(),
-      this.#manager.nextWakeAt(),
-      this.#queries.nextWakeAt(),
-      this.readers.nextWakeAt,
-    );
+    return Math.min(super.nextWakeAt(), this.manager.nextWakeAt(), this.#queries.nextWakeAt(), this.readers.nextWakeAt);
   }
 
   override tick(now: number): void {
     if (this.isClosed) return;
     super.tick(now);
-    this.#manager.tick(now);
+    this.manager.tick(now);
     this.#queries.tick(this.#mainId, now);
     this.readers.tick(now);
   }
@@ -81,24 +76,20 @@ export class ClientCore extends BaseCore implements ManagedCore {
     this.#queries.send({ ...request, ref: this.sender.nextRef() } as Query, done, this.#mainId, now);
   }
 
-  check(hasNetworkChanged: boolean, now: number): void {
-    this.#manager.check(hasNetworkChanged, now);
-  }
-
   override setToken(token: string, now: number): void {
     super.setToken(token, now);
-    this.#manager.onToken(now);
+    this.manager.onToken(now);
     this.readers.onToken();
   }
 
   tokenFailed(reason: string, now: number): void {
     this.token.onAnswer();
-    this.#manager.onTokenFailed(reason, now);
+    this.manager.onTokenFailed(reason, now);
     this.readers.onTokenFailed(now);
   }
 
   protected onClosed(reason: string, error: ErrorBody | undefined): void {
-    this.#manager.onClosed(reason, error);
+    this.manager.onClosed(reason, error);
     this.#queries.close(error);
     this.readers.close(error);
   }
@@ -122,7 +113,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
   }
 
   protected onLost(c: Connection, code: number, reason: string, now: number): void {
-    this.#manager.onLost(c, code, reason, now);
+    this.manager.onLost(c, code, reason, now);
   }
 
   protected handle(c: Connection, m: ServerMessage, now: number): void {
@@ -148,13 +139,13 @@ export class ClientCore extends BaseCore implements ManagedCore {
       case 'gap':
         return this.readers.onGap(c, m);
       case 'connected':
-        return this.#manager.onConnected(c, m, now);
+        return this.manager.onConnected(c, m, now);
       case 'redirect':
-        return this.#manager.onRedirect(c, m.url, now);
+        return this.manager.onRedirect(c, m.url, now);
       case 'move':
-        return this.#manager.onMove(c, m, now);
+        return this.manager.onMove(c, m, now);
       case 'next':
-        return this.#manager.onFallbacks(c, m);
+        return this.manager.onFallbacks(c, m);
       case 'unsubscribed':
         return this.readers.onUnsubscribed(c, m.channel, now);
       case 'history':
@@ -180,6 +171,6 @@ export class ClientCore extends BaseCore implements ManagedCore {
   }
 
   get #mainId(): number | null {
-    return this.#manager.readyMain?.id ?? null;
+    return this.manager.readyMain?.id ?? null;
   }
 }

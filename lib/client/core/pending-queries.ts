@@ -6,7 +6,7 @@ import type { ClientMessageOf, ServerMessageOf } from '../../wire/client.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { HistoryOptions } from '../../wire/queries.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
-import type { ConnectionId } from './ports.js';
+import type { ConnectionId, ConnectionPorts } from './ports.js';
 
 export type Query = ClientMessageOf<'history' | 'presence'>;
 /** A query without its `ref`. */
@@ -30,10 +30,10 @@ const RETRY_DELAY_MS = 250;
 
 export class PendingQueries {
   readonly #queries = new Map<number, PendingQuery>();
-  readonly #send: (conn: ConnectionId, query: Query) => void;
+  readonly #ports: Pick<ConnectionPorts, 'send'>;
 
-  constructor(send: (conn: ConnectionId, query: Query) => void) {
-    this.#send = send;
+  constructor(ports: Pick<ConnectionPorts, 'send'>) {
+    this.#ports = ports;
   }
 
   send(query: Query, done: QueryDone, conn: ConnectionId | null, now: number): void {
@@ -44,7 +44,7 @@ export class PendingQueries {
     }
     const deadlineAt = now + CLIENT_LIMITS.queryMs;
     this.#queries.set(query.ref, { query, done, deadlineAt, conn, retryAt: NEVER });
-    if (conn !== null) this.#send(conn, query);
+    if (conn !== null) this.#ports.send(conn, query);
   }
 
   onAnswer(answer: QueryAnswer): void {
@@ -95,7 +95,7 @@ export class PendingQueries {
   #sendAgain(pending: PendingQuery, conn: ConnectionId): void {
     pending.conn = conn;
     pending.retryAt = NEVER;
-    this.#send(conn, pending.query);
+    this.#ports.send(conn, pending.query);
   }
 
   close(error: ErrorBody = new HalodError('timeout', 'the client is closed').toBody()): void {

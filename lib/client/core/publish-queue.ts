@@ -3,7 +3,7 @@
  * first ones, the window, may be in flight, and the rest is queued. Once sent, a number belongs to its message forever. Only a
  * message that no node can have stored gets a new number, in a new session.
  */
-import type { Data, PublishItem } from '../../wire/client.js';
+import type { Data, PublishItem, PublishOutcome } from '../../wire/client.js';
 import type { ErrorBody } from '../../wire/errors.js';
 import type { MessageKind } from '../../wire/message-kind.js';
 import { CLIENT_LIMITS } from './limits.js';
@@ -19,7 +19,7 @@ export class PendingPublish {
   id: string | undefined;
   /** Whether the application chose the id. */
   readonly hasExplicitId: boolean;
-  readonly done: PublishDone;
+  readonly #done: PublishDone;
   readonly deadlineAt: number;
   readonly kind: MessageKind | undefined;
   state: PublishState = 'queued';
@@ -45,15 +45,19 @@ export class PendingPublish {
     this.data = data;
     this.id = id;
     this.hasExplicitId = id !== undefined;
-    this.done = done;
+    this.#done = done;
     this.deadlineAt = deadlineAt;
     this.kind = kind;
   }
 
+  end(outcome: PublishOutcome): void {
+    this.state = 'done';
+    this.#done(outcome);
+  }
+
   /** Gives up a message with `keep: false`, delivered or not. It would soon be outdated, so this is not an error. */
   drop(): void {
-    this.state = 'done';
-    this.done({ id: this.id ?? '', channel: this.channel, position: '', copies: 0 });
+    this.end({ id: this.id ?? '', channel: this.channel, position: '', copies: 0 });
   }
 
   /** The message as it is sent now. Notes the time if this is the first attempt. */

@@ -161,8 +161,7 @@ export class PublishSender {
     this.#frames.clear();
     this.#dueQueues.clear();
     for (const queue of this.#queues.values()) {
-      for (const publish of queue.takeAll())
-        this.#end(publish, uncertainOutcome(publish, 'the client is closed', error));
+      for (const publish of queue.takeAll()) publish.end(uncertainOutcome(publish, 'the client is closed', error));
     }
     this.#queues.clear();
     this.#windowCount = 0;
@@ -219,7 +218,7 @@ export class PublishSender {
 
   #onOutcome(publish: PendingPublish, outcome: PublishOutcome, now: number): void {
     if (publish.state !== 'sent') return;
-    if (publish.kind === 'ephemeral') return this.#end(publish, outcome);
+    if (publish.kind === 'ephemeral') return publish.end(outcome);
     const queue = this.#queues.get(publish.channel)!;
     if (!('error' in outcome)) {
       queue.tries = 0;
@@ -279,12 +278,11 @@ export class PublishSender {
     const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#windowCount -= windowLength;
     this.#queuedCount += windowLength - uncertain.length;
-    for (const publish of uncertain)
-      this.#end(publish, uncertainOutcome(publish, 'an earlier publish to the channel failed'));
+    for (const publish of uncertain) publish.end(uncertainOutcome(publish, 'an earlier publish to the channel failed'));
     // only a message with an explicit id can still succeed after the end, because it may be stored already
     for (const publish of refusal?.code === 'ended' ? queue.takeNumbered() : []) {
       this.#queuedCount--;
-      this.#end(publish, { error: refusal! });
+      publish.end({ error: refusal! });
     }
     // a refusal ends a publish, but other causes may break one session after another, so wait after the second in a row
     if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
@@ -338,7 +336,7 @@ export class PublishSender {
       if (queue.isIdle) continue;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
-        this.#end(publish, uncertainOutcome(publish, 'it was not sent in time'));
+        publish.end(uncertainOutcome(publish, 'it was not sent in time'));
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
@@ -353,12 +351,7 @@ export class PublishSender {
   #finish(queue: PublishQueue, publish: PendingPublish, outcome: PublishOutcome): void {
     queue.remove(publish);
     this.#windowCount--;
-    this.#end(publish, outcome);
-  }
-
-  #end(publish: PendingPublish, outcome: PublishOutcome): void {
-    publish.state = 'done';
-    publish.done(outcome);
+    publish.end(outcome);
   }
 }
 

@@ -26,8 +26,8 @@ export function loaderOf(name: TransportName, platform: Platform, apiKey: string
     if (typeof fetch === 'undefined' || !platform.transports.includes(name)) {
       throw new HalodError('bad-request', `this platform has no fetch that works for ${name}`);
     }
-    const { openSse, openPoll } = await import('./over-http.js');
-    return name === 'sse' ? openSse : openPoll;
+    const { HttpTransport } = await import('./http-transport.js');
+    return (url, events, context) => new HttpTransport(url, events, context, name === 'sse');
   };
 }
 
