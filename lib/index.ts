@@ -2,7 +2,8 @@
 export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';
 export type { RevocationResult } from './core/access/spread.js';
-export type { ClusterInfo, DrainProgress, NodeCore, NodeInfo, NodeState } from './core/api.js';
+export type { ClusterInfo, DrainProgress, NodeInfo, NodeState } from './core/api.js';
+export type { Core as NodeCore } from './core/node.js';
 export type { Snapshot } from './core/presence/types.js';
 export type { Action } from './core/session/types.js';
 export type { AppPublishOptions } from './node/app/publish.js';

@@ -1,27 +1,17 @@
-/**
- * The interface between the node core and its drivers (transports, HTTP, links). The core is pure: every call passes `now`,
- * a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core. The core
- * is in node.ts.
- */
-import type { After, ClientMessage, GapReason } from '../wire/client.js';
+/** The types that the node core (node.ts) shares with its drivers: transports, HTTP and links. */
+import type { ClientMessage, GapReason } from '../wire/client.js';
 import type { ErrorBody, HalodError } from '../wire/errors.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import type { Position } from '../wire/position.js';
-import type { Revocation } from '../wire/revocations.js';
-import type { Permissions } from './access/permissions.js';
-import type { ClientAccess, RevocationRequest } from './access/revocations.js';
-import type { RevocationResult } from './access/spread.js';
-import type { JournalPort, Restored } from './channel/ports.js';
+import type { ClientAccess } from './access/revocations.js';
+import type { JournalPort } from './channel/ports.js';
 import type { ClusterEvent } from './events.js';
-import type { Membership } from './membership/membership.js';
 import type { SavedMembership } from './membership/memory.js';
-import type { DialFailure, MemberState } from './membership/types.js';
-import type { EventFeed, PresenceEvent, PresenceResult, Snapshot } from './presence/types.js';
+import type { MemberState } from './membership/types.js';
 import type { Random } from './random.js';
 import type { WantedNodes } from './scaling/cluster-load.js';
-import type { Grants, SessionRequest, SessionSink } from './session/types.js';
-import type { Slices } from './slices.js';
-import type { AppendRequest, Entry } from './types.js';
+import type { Grants } from './session/types.js';
+import type { Entry } from './types.js';
 
 /** One client's state on this node. The transport calls `onMessage` for each message and `onClosed` once at the end. */
 export interface SessionHandle extends ClientAccess {
@@ -127,86 +117,6 @@ export interface ChannelStats {
   readonly hedges: number;
   /** Batches from another node that believed it owned a slot of this node. */
   readonly twoOwners: number;
-}
-
-export interface NodeCore {
-  readonly state: NodeState;
-  readonly id: NodeId;
-  readonly generation: Generation;
-  /** Runs long work, of the core and of the node around it. */
-  readonly slices: Slices;
-
-  // clients and apps
-  readonly permissions: Permissions;
-  /**
-   * Disconnects a user, kicks a user from a channel, revokes tokens, or asks the app again what users may do, on all nodes.
-   * `answer` is called when all nodes have done so, or after a second.
-   * @throws HalodError `overloaded`
-   */
-  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void;
-  openSession(sink: SessionSink, request: SessionRequest, now: number): SessionHandle;
-  /**
-   * Publishes to the owner, over at most two hops. `request.done` is called once `acks` nodes hold the message, or with an
-   * error.
-   */
-  publish(request: AppendRequest, now: number): void;
-  /** Reads up to `limit` messages, in steps. */
-  history(
-    channel: string,
-    after: After,
-    limit: number,
-    answer: ResultCallback<HistoryResult>,
-    now: number,
-    options?: QueryOptions,
-  ): void;
-  /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
-  observePresence(
-    emit: (event: PresenceEvent, slot: number) => void,
-    now: number,
-    onSnapshot?: (snapshot: Snapshot) => void,
-  ): void;
-  /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
-  openEventFeed(onWaiting: () => void, now: number): EventFeed;
-  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void;
-  /** `owner` is this node if no node owns the slot. */
-  locate(channel: string): ChannelLocation;
-  /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
-  homeOf(channel: string): { readonly self: boolean; readonly id: NodeId; readonly url: string };
-  cluster(): ClusterInfo;
-  /** The public key of a member. */
-  keyOf(id: NodeId): Uint8Array | undefined;
-  readonly membership: Pick<Membership, 'get' | 'members' | 'belongs' | 'countAtUrlOf'>;
-  readonly channels: { stats(): ChannelStats; backup(): Iterable<Uint8Array> };
-
-  // links deliver frames in order; when one breaks, the last frames may be lost
-  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol, by default this node's. */
-  onLinkUp(peer: NodeId, generation: Generation, now: number, dialled?: string, wire?: number): void;
-  /** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
-  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void;
-  /** This node sent the peer a frame a while ago, and has received nothing from it since. */
-  onLinkQuiet(peer: NodeId, now: number): void;
-  onDialFailed(url: string, why: DialFailure, now: number): void;
-  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void;
-  /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
-  proofOfSuccessor(peer: NodeId, generation: Generation): Uint8Array | null;
-
-  // lifecycle
-  /** All revocations, to be stored for the next start of this node. */
-  revocations(): readonly Revocation[];
-  /** Restores stored revocations. Call it before `start`. */
-  restoreRevocations(revocations: readonly Revocation[]): void;
-  /** Restores history from the journal of this node's last process. Call it before `start`. */
-  restore(records: Iterable<Uint8Array>, now: number): Restored;
-  start(now: number): void;
-  /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
-  tick(now: number): void;
-  nextWakeAt(): number;
-  /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
-  flush(now: number): void;
-  /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
-  stop(): void;
-  /** Starts to leave the cluster. `onDrainProgress` reports each step, the last one with the phase `left`. */
-  drain(now: number): void;
 }
 
 export interface NodePorts {

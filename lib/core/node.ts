@@ -1,6 +1,7 @@
 /**
  * The node core. It passes inputs from clients, apps, peers and timers to its parts (parts.ts), and sends their output at the
- * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class.
+ * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class: every call passes
+ * `now`, a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core.
  */
 import { HalodError, MalformedFrame } from '../wire/errors.js';
 import { WIRE_VERSIONS } from '../wire/handshake.js';
@@ -11,15 +12,7 @@ import { ROUTING_FROM } from '../wire/routing.js';
 import type { Permissions } from './access/permissions.js';
 import type { RevocationRequest } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
-import type {
-  ChannelLocation,
-  ClusterInfo,
-  NodeCore,
-  NodePorts,
-  NodeState,
-  ResultCallback,
-  SessionHandle,
-} from './api.js';
+import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback, SessionHandle } from './api.js';
 import type { Channels } from './channel/channels.js';
 import type { Restored } from './channel/ports.js';
 import type { Home } from './directory.js';
@@ -43,7 +36,7 @@ import { type AppendRequest, refusal } from './types.js';
 const CLUSTER_SEARCH_MS = 1_000;
 const STARTING = refusal('starting', 'this node waits for the other nodes of its cluster');
 
-export class Core implements NodeCore {
+export class Core {
   readonly id: NodeId;
   readonly generation: Generation;
   readonly #options: CoreOptions;
@@ -128,6 +121,7 @@ export class Core implements NodeCore {
 
   // lifecycle
 
+  /** Restores history from the journal of this node's last process. Call it before `start`. */
   restore(records: Iterable<Uint8Array>, now: number): Restored {
     return this.channels.restore(records, now);
   }
@@ -140,6 +134,7 @@ export class Core implements NodeCore {
     this.#afterInput(now);
   }
 
+  /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
   tick(now: number): void {
     this.#parts.clock.tick(now);
     this.membership.tick(now);
@@ -163,11 +158,13 @@ export class Core implements NodeCore {
     return this.#wakeAt;
   }
 
+  /** Starts to leave the cluster. `onDrainProgress` reports each step, the last one with the phase `left`. */
   drain(now: number): void {
     this.#parts.lifecycle.drain(now);
     this.#afterInput(now);
   }
 
+  /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
     const { channels, publishRouter, queries, presence, revocationSpread } = this.#parts;
@@ -177,6 +174,7 @@ export class Core implements NodeCore {
     this.slices.stop();
   }
 
+  /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
   flush(now: number): void {
     // parts that send something from here on need not request a flush, because it is sent below
     this.#flushRequested = true;
@@ -196,8 +194,9 @@ export class Core implements NodeCore {
     this.#updateWakeAt(now);
   }
 
-  // links
+  // links deliver frames in order; when one breaks, the last frames may be lost
 
+  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol. */
   onLinkUp(
     peer: NodeId,
     generation: Generation,
@@ -215,19 +214,19 @@ export class Core implements NodeCore {
     this.#afterInput(now);
   }
 
-  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void {
+  /** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
+  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void 
     this.#parts.network.onLinkDown(peer, why !== 'idle');
     this.channels.onPeerDown(peer, now);
     this.#parts.revocationSpread.onLinkDown(peer);
     this.#inbox.onPeerReset(peer, now);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
-  }
 
-  onLinkQuiet(peer: NodeId, now: number): void {
+  /** This node sent the peer a frame a while ago, and has received nothing from it since. */
+  onLinkQuiet(peer: NodeId, now: number): void 
     this.membership.onLinkQuiet(peer, now);
     this.#afterInput(now);
-  }
 
   /** Other nodes consider the member alive, but this node cannot reach it, so messages to it must go through another node. */
   isCutOff(peer: NodeId): boolean {
@@ -235,12 +234,11 @@ export class Core implements NodeCore {
     return this.#parts.network.isUnreachable(peer) && member !== undefined && isLive(member);
   }
 
-  onDialFailed(url: string, why: DialFailure, now: number): void {
+  onDialFailed(url: string, why: DialFailure, now: number): void 
     this.membership.onDialFailed(url, why);
     this.#afterInput(now);
-  }
 
-  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void {
+  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void 
     try {
       const frame = decodeFrame(bytes);
       const hasSameTable = frame.iteration === this.placement.table.iteration;
@@ -258,8 +256,8 @@ export class Core implements NodeCore {
       this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
     }
     this.#afterInput(now);
-  }
 
+  /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
   proofOfSuccessor(peer: NodeId, generation: Generation): Uint8Array | null {
     const record = this.membership.get(peer)?.record;
     if (record === undefined || record.generation <= generation) return null;
@@ -274,6 +272,10 @@ export class Core implements NodeCore {
     return session;
   }
 
+  /**
+   * Publishes to the owner, over at most two hops. `request.done` is called once `acks` nodes hold the message, or with an
+   * error.
+   */
   publish(request: AppendRequest, now: number): void {
     if (this.#isStopped) return request.done(refusal('draining'));
     // no owner is known yet, and the publisher should not wait any longer
@@ -283,48 +285,50 @@ export class Core implements NodeCore {
     this.#requestFlush();
   }
 
-  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
+  /**
+   * Disconnects a user, kicks a user from a channel, revokes tokens, or asks the app again what users may do, on all nodes.
+   * `answer` is called when all nodes have done so, or after a second.
+   * @throws HalodError `overloaded`
+   */
+  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void 
     this.#parts.revocationSpread.revoke(request, answer, now);
     this.#afterCall();
-  }
 
-  revocations(): readonly Revocation[] {
+  /** All revocations, to be stored for the next start of this node. */
+  revocations(): readonly Revocation[] 
     return this.#parts.revocations.all;
-  }
 
-  restoreRevocations(revocations: readonly Revocation[]): void {
+  /** Restores stored revocations. Call it before `start`. */
+  restoreRevocations(revocations: readonly Revocation[]): void 
     this.#parts.revocations.merge(revocations);
-  }
 
-  history(...query: Parameters<HistoryQueries['history']>): void {
+  history(...query: Parameters<HistoryQueries['history']>): void 
     this.#parts.queries.history(...query);
     this.#afterCall();
-  }
 
-  observePresence(...args: Parameters<NodeCore['observePresence']>): void {
+  /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
+  observePresence(...args: Parameters<Parts['presence']['observe']>): void 
     this.#parts.presence.observe(...args);
-  }
 
-  openEventFeed(onWaiting: () => void, now: number): EventFeed {
+  /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
+  openEventFeed(onWaiting: () => void, now: number): EventFeed 
     return this.#parts.presence.openFeed(onWaiting, now);
-  }
 
-  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
+  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void 
     this.#parts.presence.ask(channel, answer, now);
     this.#afterCall();
-  }
 
-  homeOf(channel: string): Home {
+  /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
+  homeOf(channel: string): Home 
     return this.#parts.directory.homeOf(channel);
-  }
 
-  locate(channel: string): ChannelLocation {
+  /** `owner` is this node if no node owns the slot. */
+  locate(channel: string): ChannelLocation 
     return this.#parts.directory.locate(channel);
-  }
 
-  keyOf(id: NodeId): Uint8Array | undefined {
+  /** The public key of a member. */
+  keyOf(id: NodeId): Uint8Array | undefined 
     return this.membership.get(id)?.record.key;
-  }
 
   cluster(): ClusterInfo {
     const { membership, channels } = this.#options;
@@ -340,9 +344,8 @@ export class Core implements NodeCore {
   }
 
   /** Creates an id for a message that has none. */
-  newId(): string {
+  newId(): string 
     return `${this.#idPrefix}${(++this.#idCount).toString(36)}`;
-  }
 
   // after every input
 

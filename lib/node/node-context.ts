@@ -1,6 +1,7 @@
 /** The objects that the parts of a running node share. */
+
 import type { NodeOptions } from '../config/options.js';
-import type { NodeCore } from '../core/api.js';
+import type { Core } from '../core/node.js';
 import type { Random } from '../core/random.js';
 import type { AppGate } from './auth/app-gate.js';
 import type { Authenticator } from './auth/authenticator.js';
@@ -16,7 +17,7 @@ import type { WriteQueue } from './transports/socket-writer.js';
 import type { TokenExpiry } from './transports/token-expiry.js';
 
 export interface NodeContext {
-  readonly core: NodeCore;
+  readonly core: Core;
   readonly options: NodeOptions;
   readonly url: string;
   readonly stats: Stats;

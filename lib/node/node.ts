@@ -6,9 +6,10 @@
 
 import type { Duplex } from 'node:stream';
 import type { NodeOptions } from '../config/options.js';
-import type { NodeCore, NodePorts, NodeState } from '../core/api.js';
+import type { NodePorts, NodeState } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { describeEvent } from '../core/events.js';
+import type { Core } from '../core/node.js';
 import type { Generation, NodeId } from '../wire/ids.js';
 import { AppCalls } from './app/calls.js';
 import { Webhooks } from './app/webhooks.js';
@@ -35,7 +36,7 @@ import { WriteQueue } from './transports/socket-writer.js';
 import { Usage } from './usage.js';
 import { Warnings } from './warnings.js';
 
-export type CreateCore = (options: NodeOptions, identity: Identity, url: string, ports: NodePorts) => NodeCore;
+export type CreateCore = (options: NodeOptions, identity: Identity, url: string, ports: NodePorts) => Core;
 
 /** Who runs the node: the `halod` command, or an app. */
 export interface Starter {
@@ -73,7 +74,7 @@ export class Node extends AppCalls {
   readonly #isWorker: boolean;
   #identity!: Identity;
   #url = '';
-  #core!: NodeCore;
+  #core!: Core;
   #links!: PeerLinks;
   #linkWarnings!: LinkWarnings;
   #log!: Log;
@@ -130,7 +131,7 @@ export class Node extends AppCalls {
     return this.#url;
   }
 
-  get core(): NodeCore {
+  get core(): Core {
     return this.#core;
   }
 
@@ -140,7 +141,7 @@ export class Node extends AppCalls {
 
   get state(): NodeState {
     if (this.#stopping !== null) return 'left';
-    return (this.#core as NodeCore | undefined)?.state ?? 'starting';
+    return (this.#core as Core | undefined)?.state ?? 'starting';
   }
 
   /** URL for operators; '' without `--admin-port`. */
@@ -209,7 +210,7 @@ export class Node extends AppCalls {
   }
 
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
-    const state = (this.#core as NodeCore | undefined)?.state;
+    const state = (this.#core as Core | undefined)?.state;
     if (drain && (state === 'serving' || state === 'draining') && this.#hasPeers()) return this.drain();
     // a lone node has nobody to hand over to, and only answers the publishes that have arrived
     if (drain && state === 'serving') await this.#listeners.finishRequests();
@@ -397,7 +398,7 @@ export class Node extends AppCalls {
   }
 
   async #stopNow(): Promise<void> {
-    this.#stopOnFailure(() => (this.#core as NodeCore | undefined)?.stop());
+    this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());
     this.#pinger.shutDown();
     this.#scheduler.stop();
     // a node that is closed during its start has no links yet

@@ -3,6 +3,7 @@
  * wait is over. Invariant: the position in the answer covers exactly the messages that the reader has got, because the node
  * remembers nothing about the reader between two polls.
  */
+
 import { isStartWord } from '../../wire/after.js';
 import type { After, GapReason, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import { type Entry, positionAfter } from '../../wire/entry.js';
@@ -11,7 +12,8 @@ import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 import type { ClientAccess } from '../access/revocations.js';
-import type { HistoryResult, NodeCore, SessionHandle } from '../api.js';
+import type { HistoryResult, SessionHandle } from '../api.js';
+import type { Core } from '../node.js';
 import type { StreamPositions } from './stream-positions.js';
 import type { DirectUrlOf, SessionSink } from './types.js';
 
@@ -38,7 +40,7 @@ export interface LongPollGap {
 
 /** `M`: the type of messages in the answer. */
 export interface LongPollPorts<M> {
-  readonly core: Pick<NodeCore, 'history' | 'openSession' | 'permissions'>;
+  readonly core: Pick<Core, 'history' | 'openSession' | 'permissions'>;
   now(): number;
   render(entry: Entry): M;
   /** The core needs a `flush` after this turn. */

@@ -2,6 +2,7 @@
  * All sessions of this node. Admits new ones or redirects them to their homes, and sends clients the URLs to use if this node
  * dies. The rate of admissions is limited: if too many clients come at once, they wait in a queue, without an error.
  */
+
 import { historyPlace } from '../../wire/after.js';
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
 import { deletionsIn } from '../../wire/entry.js';
@@ -11,9 +12,11 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 import type { Revocation } from '../../wire/revocations.js';
 import type { Permissions } from '../access/permissions.js';
-import type { HistoryResult, NodeCore, ResultCallback } from '../api.js';
+import type { HistoryResult, ResultCallback } from '../api.js';
 import type { Feeds } from '../feed/feeds.js';
+import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
+import type { PresenceResult } from '../presence/types.js';
 import type { AppendRequest } from '../types.js';
 import { FairQueue } from './fair-queue.js';
 import { Session, SessionReader } from './session.js';
@@ -29,7 +32,7 @@ export interface SessionsPorts {
   /** Number of nodes that would take over sessions if this node died. */
   successorCount(): number;
   publish(request: AppendRequest, now: number): void;
-  history: NodeCore['history'];
+  history: HistoryQueries['history'];
   readonly presence: ChannelPresence;
   renderHistory(channel: string, result: HistoryResult): Extract<ServerMessage, { type: 'history' }>['messages'];
   newId(): string;
@@ -144,7 +147,7 @@ export class Sessions {
     const { ref, channel } = m;
     const isGone = (): boolean => session.state === 'closed' || session.sink.full === true;
     const mayContinue = (): boolean => !isGone() && session.sink.isInDebt !== true;
-    const answer: Parameters<NodeCore['history']>[3] = (result) => {
+    const answer: ResultCallback<HistoryResult> = (result) => {
       if (isGone()) return;
       if (session.sink.isInDebt === true) return session.refuse(m, plainError('too-many'));
       if (!this.permissions.maySubscribe(session, channel)) return session.refuse(m, plainError('forbidden'));
@@ -168,7 +171,7 @@ export class Sessions {
 
   queryPresence(session: Session, m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
     const { ref, channel } = m;
-    const answer: Parameters<NodeCore['presence']>[1] = (result) => {
+    const answer: ResultCallback<PresenceResult> = (result) => {
       if (session.state === 'closed') return;
       if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
       const { members, count, anonymous } = result.value;

@@ -1,8 +1,9 @@
 /** The methods that a node offers to the app in whose process it runs. */
+
 import { EventEmitter } from 'node:events';
 import type { WritableStream } from 'node:stream/web';
 import type { RevocationResult } from '../../core/access/spread.js';
-import type { NodeCore } from '../../core/api.js';
+import type { Core } from '../../core/node.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
@@ -30,7 +31,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   #hasServed = false;
   #wantsPresence = false;
   /** The core whose presence events are emitted. */
-  #observedCore: NodeCore | null = null;
+  #observedCore: Core | null = null;
 
   constructor() {
     super();

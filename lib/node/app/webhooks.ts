@@ -2,11 +2,12 @@
  * Sends events about users and channels to apps in other languages: as JSON to one URL, signed as described at
  * https://www.standardwebhooks.com. It sends one request at a time. The core decides what is sent, and what is sent again.
  */
+
 import { createHmac, randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { NodeOptions } from '../../config/options.js';
-import type { NodeCore } from '../../core/api.js';
+import type { Core } from '../../core/node.js';
 import type { BatchOutcome, EventBatch, EventFeed } from '../../core/presence/types.js';
 import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
@@ -33,7 +34,7 @@ export class Webhooks {
   #keyLists: readonly (readonly Buffer[])[];
   /** Added to warnings, if the secret may be why the app does not accept a request. */
   readonly #secretHint: string;
-  #core: NodeCore | null = null;
+  #core: Core | null = null;
   #feed!: EventFeed;
   /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
   readonly #isFailing = { events: false, snapshots: false };

@@ -1,6 +1,7 @@
 /** Creates and connects all parts that decide who may do what on a node. */
+
 import type { NodeOptions } from '../../config/options.js';
-import type { NodeCore } from '../../core/api.js';
+import type { Core } from '../../core/node.js';
 import type { Identity } from '../identity.js';
 import { Quotas } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
@@ -14,7 +15,7 @@ import { Revoker } from './revoker.js';
 
 export interface AccessControlPorts {
   readonly stats: Stats;
-  core(): NodeCore;
+  core(): Core;
   now(): number;
   requestFlush(): void;
   /** Logs a warning for operators. */
@@ -34,7 +35,7 @@ export class AccessControl {
     const { stats, core, warn } = ports;
     this.#options = options;
     this.#ports = ports;
-    const permissions = (): NodeCore['permissions'] => core().permissions;
+    const permissions = (): Core['permissions'] => core().permissions;
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
     this.#gate = new AppGate(callbacks, { warn, permissions });
     this.#authenticator = new Authenticator(options, this.#gate, { stats, warn, expiry: this.#expiry, permissions });

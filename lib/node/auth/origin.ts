@@ -5,12 +5,13 @@
  * - if clients need tokens, all pages, because browsers do not add tokens by themselves;
  * - otherwise, only pages from this machine and the hosts of the cluster's nodes, because any page could claim to be any user.
  */
+
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { isLoopback, usesTokens } from '../../config/complete.js';
 import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
-import type { NodeCore } from '../../core/api.js';
+import type { Core } from '../../core/node.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { credentialsFrom, readTarget } from '../http/request.js';
@@ -29,7 +30,7 @@ export class Origins {
   readonly #authenticator: Pick<Authenticator, 'isApiKey'>;
   readonly #signer: Signer;
   readonly #stats: Stats;
-  readonly #core: () => Pick<NodeCore, 'cluster' | 'keyOf'>;
+  readonly #core: () => Pick<Core, 'cluster' | 'keyOf'>;
   readonly #usesTokens: boolean;
   readonly #usesCookies: boolean;
   /** From `--origin`. */
@@ -47,7 +48,7 @@ export class Origins {
     authenticator: Pick<Authenticator, 'isApiKey'>,
     signer: Signer,
     stats: Stats,
-    core: () => Pick<NodeCore, 'cluster' | 'keyOf'>,
+    core: () => Pick<Core, 'cluster' | 'keyOf'>,
   ) {
     this.#authenticator = authenticator;
     this.#signer = signer;

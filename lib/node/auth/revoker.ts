@@ -2,11 +2,12 @@
  * Revokes access, for HTTP calls and for the app in whose process the node runs. With `--data` a revocation is on disk
  * before the caller gets an answer, and survives a restart of the whole cluster.
  */
+
 import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
 import type { RevocationRequest } from '../../core/access/revocations.js';
 import type { RevocationResult } from '../../core/access/spread.js';
-import type { NodeCore } from '../../core/api.js';
+import type { Core } from '../../core/node.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel, checkName, checkUser } from '../../wire/names.js';
@@ -38,7 +39,7 @@ export interface RevokeResult extends RevocationResult {
 }
 
 export interface RevokerPorts {
-  core(): NodeCore;
+  core(): Core;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
   /** Sends the core's pending output at the end of this turn. */
@@ -67,7 +68,7 @@ export class Revoker {
     this.#revocations = await this.#file.read();
   }
 
-  restore(core: NodeCore): void {
+  restore(core: Core): void {
     core.restoreRevocations(this.#revocations);
   }
 

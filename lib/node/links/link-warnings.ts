@@ -1,6 +1,7 @@
 /** Tells the operator why this node is not in one cluster with the nodes that it has met or was told to meet. */
-import type { NodeCore } from '../../core/api.js';
+
 import { type DialFailure, isLive } from '../../core/membership/types.js';
+import type { Core } from '../../core/node.js';
 import { isOtherRelease } from '../../wire/handshake.js';
 import type { NodeId } from '../../wire/ids.js';
 import { escapeControls } from '../log.js';
@@ -24,7 +25,7 @@ export interface SeedRefusal {
 }
 
 export interface LinkWarningsPorts {
-  core(): Pick<NodeCore, 'state' | 'membership'>;
+  core(): Pick<Core, 'state' | 'membership'>;
   /** `key` identifies repetitions; by default the text does. */
   warn(text: string, key?: string): void;
   onRefused(refusal: SeedRefusal): void;

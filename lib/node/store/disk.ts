@@ -1,7 +1,9 @@
 /** Stores history and the members of the cluster in the directory of `--data`. Without that option, both are only in memory. */
+
 import type { NodeOptions } from '../../config/options.js';
-import type { NodeCore, NodePorts } from '../../core/api.js';
+import type { NodePorts } from '../../core/api.js';
 import type { Restored } from '../../core/channel/ports.js';
+import type { Core } from '../../core/node.js';
 import type { Stats } from '../stats.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
 import { MembersFile } from './members-file.js';
@@ -32,7 +34,7 @@ export class Disk {
     return { savedMembership: this.#members, ...(this.#journal === null ? {} : { journal: this.#journal }) };
   }
 
-  restore(core: NodeCore, now: number): void {
+  restore(core: Core, now: number): void {
     if (this.#journal !== null) this.restored = this.#journal.restore(core, now);
   }
 

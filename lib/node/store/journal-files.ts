@@ -3,14 +3,15 @@
  * record, so it survives a crash of the process. Within a second it is on the disk itself, so a power failure can lose only
  * the last second. After a failed write nothing more is written, because records after a hole could not be read.
  */
+
 import { close as closeFile, existsSync, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
 import { stat, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { OptionError } from '../../config/options.js';
-import type { NodeCore } from '../../core/api.js';
 import type { JournalPort, Restored } from '../../core/channel/ports.js';
 import { JournalError } from '../../core/errors.js';
+import type { Core } from '../../core/node.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Stats } from '../stats.js';
 import { checkFormat, type JournalFile, journalFile, journalFilesIn, setAside, syncToDisk } from './directory.js';
@@ -131,7 +132,7 @@ export class JournalFiles implements JournalPort {
   }
 
   /** Loads the history of the previous process into a core that is starting. */
-  restore(core: Pick<NodeCore, 'restore'>, now: number): Restored {
+  restore(core: Pick<Core, 'restore'>, now: number): Restored {
     const restored = core.restore(this.records(), now);
     if (restored.damaged > 0) {
       // the core does not say in which files they are

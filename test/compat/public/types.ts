@@ -234,7 +234,7 @@ export class TypeLines {
       const flags = declaration === undefined ? 0 : ts.getCombinedModifierFlags(declaration);
       if (/^#|^__[#@]/.test(member.name) || flags & ts.ModifierFlags.NonPublicAccessibilityModifier) return false;
       if (INTERNAL[type.getSymbol()?.name ?? '']?.includes(member.name)) return false;
-      return this.#isOwn(member) && (type.getSymbol()?.name !== 'NodeCore' || PUBLIC_OF_CORE.has(member.name));
+      return this.#isOwn(member) && (type.getSymbol()?.name !== 'Core' || PUBLIC_OF_CORE.has(member.name));
     });
   }
 
