@@ -3,14 +3,10 @@
  * delays only what they send and receive, as in the paper. If a node that never stalled is declared failed, this is one false
  * positive for each node that declares it. The same seeds also run with plain SWIM.
  */
-import {
-  type MembershipFeatures,
-  type MembershipTiming,
-  NO_FEATURES,
-  TIMINGS,
-} from '../../lib/core/membership/options.js';
+
 import { SimCluster } from '../../test/sim/membership/cluster.js';
 import { SeededRandom } from '../../test/sim/world-random.js';
+import { PlainSwimCluster, plainSwimTiming } from './plain-swim.js';
 
 export interface StallOptions {
   readonly size: number;
@@ -35,13 +31,6 @@ export interface StallResult {
   readonly bytes: number;
 }
 
-/** SWIM as in Lifeguard's paper: one probe per second, a fixed suspicion timeout of 5 s · log10(N), no extensions of halod. */
-export function plainSwim(size: number): { timing: MembershipTiming; features: MembershipFeatures } {
-  const suspicionMinMs = 5_000 * Math.max(1, Math.log10(size));
-  const timing = { ...TIMINGS.lan, probeIntervalMs: 1_000, probeTimeoutMs: 500, gossipIntervalMs: 200, suspicionMinMs };
-  return { timing, features: NO_FEATURES };
-}
-
 /** Time for the views to settle before the first stall. */
 const SETTLE_MS = 3_000;
 /** Time after the last stall in which its consequences show. */
@@ -49,7 +38,10 @@ const AFTERMATH_MS = 10_000;
 
 export function measureStalls(options: StallOptions): StallResult {
   const { size, seed, stalled, stallMs, injectForMs } = options;
-  const cluster = new SimCluster({ seed, size, startAsMembers: true, ...(options.plain ? plainSwim(size) : {}) });
+  const shape = { seed, size, startAsMembers: true };
+  const cluster = options.plain
+    ? new PlainSwimCluster({ ...shape, timing: plainSwimTiming(size) })
+    : new SimCluster(shape);
   cluster.startWithFullViews(SETTLE_MS);
   const random = new SeededRandom(seed, 10); // a stream that the simulator does not use
   const victims = new Set(random.shuffled(Array.from({ length: size }, (_, i) => i)).slice(0, stalled));

@@ -23,10 +23,10 @@ const DIST = fileURLToPath(new URL('../..', import.meta.url));
 const NODE_MODULES = fileURLToPath(new URL('../../../node_modules', import.meta.url));
 
 /**
- * Copies the product and the simulator, makes the edit, and calls `use` with the copy's version of `module`, a path such as
+ * Copies the product and the simulator, makes the edits, and calls `use` with the copy's version of `module`, a path such as
  * `lib/core/node`. That imports only from the copy, so a mutant never mixes with the original product.
  */
-export async function withEdit<M, T>(edit: Edit, module: string, use: (module: M) => T): Promise<T> {
+export async function withEdit<M, T>(edits: Edit | readonly Edit[], module: string, use: (module: M) => T): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), 'halod-edited-'));
   const lib = join(folder, 'lib');
   try {
@@ -34,8 +34,7 @@ export async function withEdit<M, T>(edit: Edit, module: string, use: (module: M
     for (const name of FOLDERS) await cp(join(DIST, name), join(folder, name), { recursive: true, filter });
     await writeFile(join(folder, 'package.json'), '{"type":"module"}');
     await symlink(NODE_MODULES, join(folder, 'node_modules'));
-    for (let next: Edit | undefined = edit; next !== undefined; next = next.alsoEdit) {
-      const { file, find, replace } = next;
+    for (const { file, find, replace } of [edits].flat().flatMap(withFurtherEdits)) {
       const path = join(lib, `${file}.js`);
       const pieces = (await readFile(path, 'utf8')).split(find);
       if (pieces.length !== 2) throw new Error(`"${find}" is in ${file} ${pieces.length - 1} times, not once`);
@@ -45,4 +44,8 @@ export async function withEdit<M, T>(edit: Edit, module: string, use: (module: M
   } finally {
     await rm(folder, { recursive: true });
   }
+}
+
+function withFurtherEdits(edit: Edit): Edit[] {
+  return edit.alsoEdit === undefined ? [edit] : [edit, ...withFurtherEdits(edit.alsoEdit)];
 }

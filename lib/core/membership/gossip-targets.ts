@@ -10,14 +10,14 @@ const TRIES_MAX = 32;
 /** Returns up to `count` nodes: linked ones if there are at least `count` links, otherwise any members. */
 export function gossipTargets(
   view: MembershipView,
-  links: LinkedPeers | undefined,
+  links: LinkedPeers,
   count: number,
   self: NodeId,
   random: Random,
 ): readonly NodeId[] {
   const targets: NodeId[] = [];
   const suspects: NodeId[] = [];
-  const linked = links !== undefined && links.peers.length >= count ? links : undefined;
+  const linked = links.peers.length >= count ? links : undefined;
   // several tries for each target, because a random member may be this node, dead, or already chosen
   const tries = Math.max(3 * count, linked ? Math.min(linked.peers.length, TRIES_MAX) : 0);
   for (let i = 0; i < tries && targets.length < count; i++) {

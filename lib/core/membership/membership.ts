@@ -12,7 +12,7 @@ import { gossipTargets } from './gossip-targets.js';
 import { LinkedPeers } from './linked-peers.js';
 import { LocalHealth } from './local-health.js';
 import { Neighbours } from './neighbours.js';
-import { ALL_FEATURES, type MembershipFeatures, type MembershipOptions, type MembershipTiming } from './options.js';
+import type { MembershipOptions, MembershipTiming } from './options.js';
 import { OwnRecord } from './own-record.js';
 import { Prober } from './prober.js';
 import { Reaper } from './reaper.js';
@@ -28,7 +28,6 @@ export type { Member, MemberState, MembershipPorts } from './types.js';
 
 export class Membership {
   readonly #timing: MembershipTiming;
-  readonly #features: MembershipFeatures;
   readonly #ports: MembershipPorts;
   readonly #view: MembershipView;
   readonly #ownRecord: OwnRecord;
@@ -55,7 +54,6 @@ export class Membership {
 
   constructor(options: MembershipOptions, ports: MembershipPorts) {
     this.#timing = options.timing;
-    this.#features = options.features ?? ALL_FEATURES;
     this.#ports = ports;
     this.#tableSchedule = new TableSchedule(options.timing.tableQuietMs, options.timing.tableMaxMs);
     const events = {
@@ -72,21 +70,18 @@ export class Membership {
       send,
       recordOf: (id) => this.#view.get(id)?.record,
       claimOf: (id) => this.#suspicions.claimOf(id),
-      targets: (count) =>
-        gossipTargets(this.#view, this.#features.neighbourhood ? this.#links : undefined, count, options.id, random),
+      targets: (count) => gossipTargets(this.#view, this.#links, count, options.id, random),
       liveCount: () => this.#view.liveCount,
     });
     this.#health = new LocalHealth(options.timing.healthMax);
     this.#ownRecord = new OwnRecord(options, ports, this.#view, this.#gossip, {
       send,
       onSuperseded: (generation) => this.#onSuperseded(generation),
-      onSuspected: () => {
-        if (this.#features.localHealth) this.#health.degrade();
-      },
+      onSuspected: () => this.#health.degrade(),
     });
     this.#self = this.#ownRecord.entry;
     this.#neighbours = new Neighbours(this.#view, this.#self, options.timing.neighbours);
-    this.#prober = new Prober(options.timing, this.#features, this.#view, this.#self, this.#neighbours, this.#health, {
+    this.#prober = new Prober(options.timing, this.#view, this.#self, this.#neighbours, this.#health, {
       send,
       random,
       notifySuspect: (entry) => this.#suspicions.notifySuspect(entry),
@@ -104,7 +99,6 @@ export class Membership {
     this.#reaper = new Reaper(options.timing, this.#view, this.#self, this.#gossip, this.#unmet);
     this.#suspicions = new Suspicions(
       options.timing,
-      this.#features,
       {
         view: this.#view,
         self: this.#self,
@@ -266,9 +260,8 @@ export class Membership {
     const entry = peer === this.#self.id ? undefined : this.#view.get(peer);
     if (why === 'refused') {
       this.#prober.onRefused(peer);
-      if (entry && this.#features.linkHints) this.#suspicions.onConnectionRefused(entry, now);
-    } else if (why === 'closed' && entry?.live && this.#features.linkHints)
-      this.#prober.probeNow(entry, now, { linkClosed: true });
+      if (entry) this.#suspicions.onConnectionRefused(entry, now);
+    } else if (why === 'closed' && entry?.live) this.#prober.probeNow(entry, now, { linkClosed: true });
     this.#endInput();
   }
 
@@ -340,7 +333,7 @@ export class Membership {
     // If the previous input came after `#tickAt`, the event loop still ran then, so only the time since that input counts.
     const lateMs = now - Math.max(this.#tickAt, this.#now);
     this.#now = now;
-    if (lateMs > this.#timing.lateMs && this.#features.stallGuard) this.#extendDeadlines(now, lateMs);
+    if (lateMs > this.#timing.lateMs) this.#extendDeadlines(now, lateMs);
   }
 
   /**
@@ -350,7 +343,7 @@ export class Membership {
   #extendDeadlines(now: number, blockedMs: number): void {
     const stalled = blockedMs > this.#timing.stallMs;
     const ms = blockedMs + this.#timing.lateMs;
-    if (stalled && this.#features.localHealth) this.#health.degrade();
+    if (stalled) this.#health.degrade();
     this.#prober.extendDeadlines(now, ms, stalled);
     this.#suspicions.extendDeadlines(ms);
     this.#founding.extendDeadlines(ms);

@@ -116,48 +116,6 @@ export const TIMINGS = {
   },
 } as const satisfies Record<string, MembershipTiming>;
 
-/** Parts of the protocol that a benchmark turns off to run plain SWIM in the same simulations. In production all are on. */
-export interface MembershipFeatures {
-  /** Lifeguard: probe intervals and timeouts grow while the node itself has problems. */
-  readonly localHealth: boolean;
-  /** Lifeguard: a suspicion starts long and shortens with independent confirmations. */
-  readonly dynamicSuspicion: boolean;
-  /** Lifeguard: the suspect itself is notified. */
-  readonly buddy: boolean;
-  /** After a late tick, all deadlines move by the lost time. */
-  readonly stallGuard: boolean;
-  /** A closed link starts a probe at once, and a refused connection a suspicion. */
-  readonly linkHints: boolean;
-  /** A node probes its neighbours; otherwise all members in random order, as in SWIM. */
-  readonly neighbourhood: boolean;
-  /** If no other node answers, a node first suspects that it is itself cut off. */
-  readonly selfSuspicion: boolean;
-  /** A member that other nodes declare failed still gets time to answer this node. */
-  readonly timeToRefute: boolean;
-}
-
-export const ALL_FEATURES: MembershipFeatures = {
-  localHealth: true,
-  dynamicSuspicion: true,
-  buddy: true,
-  stallGuard: true,
-  linkHints: true,
-  neighbourhood: true,
-  selfSuspicion: true,
-  timeToRefute: true,
-};
-
-export const NO_FEATURES: MembershipFeatures = {
-  localHealth: false,
-  dynamicSuspicion: false,
-  buddy: false,
-  stallGuard: false,
-  linkHints: false,
-  neighbourhood: false,
-  selfSuspicion: false,
-  timeToRefute: false,
-};
-
 export interface MembershipOptions {
   /** Name of the cluster. It is part of the signature, so that a record is only valid in its own cluster. */
   readonly cluster: string;
@@ -182,5 +140,4 @@ export interface MembershipOptions {
   /** The node connects to each new member at once, and gives it no slots before it has `met` it (types.ts). */
   readonly meetsAll?: boolean;
   readonly timing: MembershipTiming;
-  readonly features?: MembershipFeatures;
 }

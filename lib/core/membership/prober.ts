@@ -8,7 +8,7 @@ import type { NodeId } from '../../wire/ids.js';
 import type { Random } from '../random.js';
 import type { LocalHealth } from './local-health.js';
 import type { Neighbours } from './neighbours.js';
-import type { MembershipFeatures, MembershipTiming } from './options.js';
+import type { MembershipTiming } from './options.js';
 import { shuffle } from './shuffle.js';
 import type { MembershipMessage } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
@@ -61,7 +61,6 @@ export interface ProberPorts {
 
 export class Prober {
   readonly #timing: MembershipTiming;
-  readonly #features: MembershipFeatures;
   readonly #view: MembershipView;
   readonly #self: MemberEntry;
   readonly #neighbours: Neighbours;
@@ -80,7 +79,6 @@ export class Prober {
 
   constructor(
     timing: MembershipTiming,
-    features: MembershipFeatures,
     view: MembershipView,
     self: MemberEntry,
     neighbours: Neighbours,
@@ -88,7 +86,6 @@ export class Prober {
     ports: ProberPorts,
   ) {
     this.#timing = timing;
-    this.#features = features;
     this.#view = view;
     this.#self = self;
     this.#neighbours = neighbours;
@@ -118,7 +115,7 @@ export class Prober {
   tick(now: number): void {
     if (now >= this.#timeoutsDueAt) this.#checkTimeouts(now);
     if (now >= this.#nextProbeAt) {
-      this.#nextProbeAt = now + this.#timing.probeIntervalMs * this.#factor;
+      this.#nextProbeAt = now + this.#timing.probeIntervalMs * this.#health.factor;
       const target = this.#nextTarget();
       if (target) this.#probe(target, now, { isRegular: true, askHelpers: false });
     }
@@ -207,10 +204,6 @@ export class Prober {
     this.#timeoutsDueAt = Math.min(this.#timeoutsDueAt + ms, now + this.#timing.probeIntervalMs);
   }
 
-  get #factor(): number {
-    return this.#features.localHealth ? this.#health.factor : 1;
-  }
-
   #nextSeq(): number {
     this.#seq = (this.#seq + 1) >>> 0;
     return this.#seq;
@@ -222,7 +215,7 @@ export class Prober {
     { isRegular, askHelpers }: { isRegular: boolean; askHelpers: boolean },
   ): void {
     const seq = this.#nextSeq();
-    const factor = this.#factor;
+    const factor = this.#health.factor;
     const probe: Probe = {
       target,
       generation: target.record.generation,
@@ -233,7 +226,7 @@ export class Prober {
       nacks: new Set(),
     };
     this.#probes.set(seq, probe);
-    if (target.suspicion && this.#features.buddy) this.#ports.notifySuspect(target);
+    if (target.suspicion) this.#ports.notifySuspect(target);
     this.#ports.send(target.id, { type: 'ping', seq });
     if (askHelpers) this.#askHelpers(seq, probe);
     this.#timeoutsDueAt = Math.min(this.#timeoutsDueAt, probe.helpersAt, probe.deadline);
@@ -291,8 +284,9 @@ export class Prober {
   }
 
   #helpersFor(target: MemberEntry): NodeId[] {
-    const pool = this.#features.neighbourhood ? this.#neighbours.watched : this.#view.entries;
-    const suitable = pool.filter((e) => e !== target && e !== this.#self && e.live && e.state !== 'suspect');
+    const suitable = this.#neighbours.watched.filter(
+      (e) => e !== target && e !== this.#self && e.live && e.state !== 'suspect',
+    );
     const chosen: NodeId[] = [];
     while (chosen.length < this.#timing.helpers && suitable.length > 0) {
       const at = this.#ports.random.below(suitable.length);
@@ -306,8 +300,7 @@ export class Prober {
   /** Goes through all neighbours in rounds, each in a new random order, so that none waits much longer than two rounds. */
   #nextTarget(): MemberEntry | undefined {
     this.#regularProbes += 1;
-    const isRandomTurn = this.#features.neighbourhood && this.#regularProbes % this.#timing.randomProbeEvery === 0;
-    if (isRandomTurn) {
+    if (this.#regularProbes % this.#timing.randomProbeEvery === 0) {
       const entry = this.#view.entries[this.#ports.random.below(this.#view.entries.length)];
       if (entry?.live && entry !== this.#self) return entry;
     }
@@ -315,9 +308,8 @@ export class Prober {
     for (let round = 0; round < 2; round++) {
       for (let next = this.#round.pop(); next; next = this.#round.pop())
         if (next.live && this.#view.get(next.id) === next) return next;
-      const all = this.#features.neighbourhood ? [...this.#neighbours.watched] : [...this.#view.entries];
       this.#round = shuffle(
-        all.filter((entry) => entry.live && entry !== this.#self),
+        this.#neighbours.watched.filter((entry) => entry.live && entry !== this.#self),
         this.#ports.random,
       );
     }

@@ -10,7 +10,7 @@ import type { Random } from '../random.js';
 import type { Gossip } from './gossip.js';
 import type { LocalHealth } from './local-health.js';
 import type { Neighbours } from './neighbours.js';
-import type { MembershipFeatures, MembershipTiming } from './options.js';
+import type { MembershipTiming } from './options.js';
 import type { Prober } from './prober.js';
 import type { Reaper } from './reaper.js';
 import { compareVersions, type RecordVersion } from './record.js';
@@ -49,7 +49,6 @@ export interface SuspicionsParts {
 
 export class Suspicions {
   readonly #timing: MembershipTiming;
-  readonly #features: MembershipFeatures;
   readonly #view: MembershipView;
   readonly #self: MemberEntry;
   readonly #health: LocalHealth;
@@ -61,9 +60,8 @@ export class Suspicions {
   dueAt = Number.POSITIVE_INFINITY;
   readonly #deadlines = new SuspicionDeadlines();
 
-  constructor(timing: MembershipTiming, features: MembershipFeatures, parts: SuspicionsParts, ports: SuspicionsPorts) {
+  constructor(timing: MembershipTiming, parts: SuspicionsParts, ports: SuspicionsPorts) {
     this.#timing = timing;
-    this.#features = features;
     this.#view = parts.view;
     this.#self = parts.self;
     this.#health = parts.health;
@@ -88,7 +86,7 @@ export class Suspicions {
       return;
     }
     if (!this.#view.canBeSuspected(entry, claim)) return;
-    const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin || !this.#features.timeToRefute;
+    const acceptsVerdict = this.#isJoining || entry.suspicion?.wasSuspectedAtJoin;
     if (acceptsVerdict && claim.kind === 'failed') {
       this.declareFailed(entry, claim, claim.reporters[0] as NodeId, now, 'declared failed by other nodes');
       return;
@@ -117,8 +115,7 @@ export class Suspicions {
     this.#evaluate(entry, suspicion, now, isUrgent || hasNewReporters);
     if (suspicion === current || !entry.suspicion) return;
     // On the first claim, probe the member as well, so that a true claim is soon confirmed and a false one refuted.
-    if (this.#features.neighbourhood && (claim.kind !== 'suspect' || this.#shouldProbe(entry)))
-      this.#prober.probeNow(entry, now);
+    if (claim.kind !== 'suspect' || this.#shouldProbe(entry)) this.#prober.probeNow(entry, now);
   }
 
   /** A probe got no answer, neither directly nor through helpers. */
@@ -134,7 +131,7 @@ export class Suspicions {
     if (!isNewReporter) return;
     if (current) this.#gossipConfirmations(entry, suspicion, now);
     else this.#gossip.addClaim(entry.id, now);
-    if (this.#features.buddy) this.notifySuspect(entry);
+    this.notifySuspect(entry);
     this.#evaluate(entry, suspicion, now);
   }
 
@@ -160,7 +157,6 @@ export class Suspicions {
 
   /** An answer does not end the suspicion: the suspect must refute the claim, so it gets the claim again, and time to do so. */
   onProbeAnswered(entry: MemberEntry, now: number): void {
-    if (!this.#features.timeToRefute) return;
     this.#restart(entry.suspicion, now);
     this.notifySuspect(entry);
   }
@@ -301,13 +297,13 @@ export class Suspicions {
 
   get #timeout(): SuspicionTimeout {
     const { suspicionMinMs, suspicionMaxFactor } = this.#timing;
-    const factor = this.#features.dynamicSuspicion ? suspicionMaxFactor : 1;
-    return { minMs: suspicionMinMs, maxMs: suspicionMinMs * factor, confirmations: this.#confirmationsNeeded };
+    const maxMs = suspicionMinMs * suspicionMaxFactor;
+    return { minMs: suspicionMinMs, maxMs, confirmations: this.#confirmationsNeeded };
   }
 
   /** The number of confirmations that shorten a suspicion to its minimum time. */
   get #confirmationsNeeded(): number {
-    return this.#features.dynamicSuspicion ? Math.min(this.#timing.confirmations, this.#possibleConfirmers) : 0;
+    return Math.min(this.#timing.confirmations, this.#possibleConfirmers);
   }
 
   /**
@@ -335,8 +331,7 @@ export class Suspicions {
 
   /** When to evaluate the suspicion again: in time for the final probe, then at the deadline. */
   #nextCheckAt(suspicion: Suspicion): number {
-    const needsNoProbe = suspicion.finalProbeSent || !this.#features.timeToRefute;
-    return needsNoProbe ? suspicion.deadline : suspicion.deadline - this.#timing.refuteMs;
+    return suspicion.finalProbeSent ? suspicion.deadline : suspicion.deadline - this.#timing.refuteMs;
   }
 
   #restart(suspicion: Suspicion | undefined, now: number): void {
@@ -355,15 +350,14 @@ export class Suspicions {
    * member that has refuted one lately is probed a few more times first.
    */
   #extraProbesFor(entry: MemberEntry, now: number): number {
-    if (!this.#features.timeToRefute || now - entry.refutedAt > FLAPPING_WINDOW_MS) entry.refutations = 0;
+    if (now - entry.refutedAt > FLAPPING_WINDOW_MS) entry.refutations = 0;
     return Math.min(EXTRA_PROBES_MAX, entry.refutations);
   }
 
   /** Whether this node is isolated, or is unhealthy and too few other nodes share the suspicion. */
   #needsMoreEvidence(suspicion: Suspicion): boolean {
     if (this.#isIsolated(this.#prober.unreachedCount)) return true;
-    if (!this.#features.selfSuspicion || this.#health.score < UNHEALTHY_SCORE || suspicion.failedElsewhere)
-      return false;
+    if (this.#health.score < UNHEALTHY_SCORE || suspicion.failedElsewhere) return false;
     const otherReporters = suspicion.reporters.filter((id) => id !== this.#self.id).length;
     return otherReporters < Math.min(CONFIRMERS_WHEN_UNHEALTHY, this.#possibleConfirmers);
   }
@@ -371,7 +365,7 @@ export class Suspicions {
   /** If no member answers, it is more likely that this node is cut off than that all others died at once. */
   #isIsolated(unreached: number): boolean {
     const others = this.#view.liveCount - 1;
-    return this.#features.selfSuspicion && others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others);
+    return others >= 2 && unreached >= Math.min(ISOLATED_AFTER, others);
   }
 
   /** Until when this node may postpone declaring the member failed. */

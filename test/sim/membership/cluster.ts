@@ -1,6 +1,6 @@
 /** A simulated cluster for tests and benchmarks of membership: hosts 0 to N−1, with host 0 as the default seed node. */
 import { Membership } from '../../../lib/core/membership/membership.js';
-import { type MembershipFeatures, type MembershipTiming, TIMINGS } from '../../../lib/core/membership/options.js';
+import { type MembershipTiming, TIMINGS } from '../../../lib/core/membership/options.js';
 import type { MemberState } from '../../../lib/core/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { LIMITS } from '../../../lib/wire/limits.js';
@@ -21,7 +21,6 @@ export interface SimClusterOptions {
   readonly seed: number;
   readonly size: number;
   readonly timing?: MembershipTiming;
-  readonly features?: MembershipFeatures;
   /** The hosts that the node on a host gets as seeds; default: host 0. */
   readonly seedsOf?: (host: number) => readonly number[];
   /** The number that gives a host's node its key and id; default: the host's own. Hosts with the same number share both. */
@@ -69,7 +68,6 @@ export class SimCluster {
           {
             membershipClass: Membership,
             timing: options.timing ?? TIMINGS.lan,
-            ...(options.features ? { features: options.features } : {}),
             seeds: (host) => seedsOf(host).map((seed) => this.world.hosts[seed]?.url ?? ''),
             ...(identityOf ? { identityOf } : {}),
             startAsMember: options.startAsMembers ?? false,

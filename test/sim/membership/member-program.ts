@@ -8,7 +8,7 @@
 import { Packr } from 'msgpackr';
 import { hashText } from '../../../lib/core/membership/hash.js';
 import type { Membership } from '../../../lib/core/membership/membership.js';
-import type { MembershipFeatures, MembershipOptions, MembershipTiming } from '../../../lib/core/membership/options.js';
+import type { MembershipOptions, MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { DialFailure, MemberState, MembershipPorts } from '../../../lib/core/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import {
@@ -49,7 +49,6 @@ export interface MemberListener {
 export interface MemberOptions {
   readonly membershipClass: MembershipClass;
   readonly timing: MembershipTiming;
-  readonly features?: MembershipFeatures;
   /** The URLs that the node on a host gets as seeds. */
   readonly seeds: (host: number) => readonly string[];
   /** The number that gives a host's node its key and id; default: the host's own. Hosts with the same number share both. */
@@ -159,7 +158,6 @@ export class MemberProgram implements Program {
         seeds,
         state: options.startAsMember || seeds.length === 0 ? 'alive' : 'joining',
         timing: options.timing,
-        ...(options.features ? { features: options.features } : {}),
       },
       {
         send: (to, url, message) => {

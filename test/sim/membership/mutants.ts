@@ -24,7 +24,7 @@ export const MEMBERSHIP_MUTANTS: readonly MembershipMutant[] = [
   {
     name: 'a node does not notice that it has stalled',
     file: 'membership',
-    find: 'if (lateMs > this.#timing.lateMs && this.#features.stallGuard)',
+    find: 'if (lateMs > this.#timing.lateMs)',
     replace: 'if (false)',
     runsMax: 50,
     profile: 'stalls',
@@ -114,7 +114,7 @@ export const MEMBERSHIP_MUTANTS: readonly MembershipMutant[] = [
   {
     name: 'a closed link does not cause a probe',
     file: 'membership',
-    find: "else if (why === 'closed' && entry?.live && this.#features.linkHints)",
+    find: "else if (why === 'closed' && entry?.live)",
     replace: 'else if (false)',
     runsMax: 200,
   },
