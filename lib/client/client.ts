@@ -18,7 +18,7 @@ import { Emitter, type Listener } from './emitter.js';
 import {
   type ClientOptions,
   checkTransports,
-  coreOptionsOf,
+  connectionOptionsOf,
   type PresenceState,
   type PublishOptions,
   type SubscribeOptions,
@@ -75,7 +75,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error));
     this.#core = new ClientCore(
       {
-        ...coreOptionsOf(urls, options),
+        ...connectionOptionsOf(urls, options),
         // a token already names the user
         user: getToken || token !== undefined ? '' : checkUser(user),
         hasApiKey: apiKey !== undefined,

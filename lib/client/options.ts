@@ -1,7 +1,7 @@
 /** The options of `connect` and `publisher`. */
 import type { ErrorBody } from '../wire/errors.js';
 import { HalodError } from '../wire/errors.js';
-import type { CoreOptions, ExportedState } from './core/ports.js';
+import type { ConnectionOptions, ExportedState } from './core/ports.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
@@ -78,7 +78,7 @@ const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
 
 /** What the core of a client or publisher needs of its options. @throws HalodError `bad-request` */
-export function coreOptionsOf(urls: string | readonly string[], options: PublisherOptions): CoreOptions {
+export function connectionOptionsOf(urls: string | readonly string[], options: PublisherOptions): ConnectionOptions {
   const { token, getToken } = options;
   const source = getToken ? 'callback' : token === undefined ? 'none' : { value: token };
   return { ...options, urls: checkUrls(urls), token: source };

@@ -10,7 +10,7 @@ import { kindOf } from '../wire/message-kind.js';
 import { checkChannel, checkId } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
-import { coreOptionsOf, type PublisherOptions } from './options.js';
+import { connectionOptionsOf, type PublisherOptions } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
@@ -42,7 +42,7 @@ export class Publisher {
     const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
     const context = { apiKey, parseJson: platform.parseJson, clientAgeMs: startAgeClock() };
     this.#runtime = new Runtime(new TransportSelector([load], context), getToken, warnUnheard);
-    this.#core = new PublisherCore(coreOptionsOf(urls, options), {
+    this.#core = new PublisherCore(connectionOptionsOf(urls, options), {
       ...this.#runtime.ports,
       fetchTable: (url) => void this.#fetchTable(url, apiKey ?? this.#core.token.value),
       onRefused: (error) => {

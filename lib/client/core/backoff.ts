@@ -1,12 +1,12 @@
 /** How long to wait before the next attempt to connect. */
 import { CLIENT_LIMITS } from './limits.js';
-import type { CoreOptions } from './ports.js';
+import type { ConnectionOptions } from './ports.js';
 
 /**
  * Exponential, with full jitter: clients that fail together do not try again together. `tries`: how many waits came before this
  * one. `random` is uniform in [0, 1).
  */
-export function backoffMs(options: CoreOptions, tries: number, random: number): number {
+export function backoffMs(options: ConnectionOptions, tries: number, random: number): number {
   const { backoffBaseMs = CLIENT_LIMITS.backoffBaseMs, backoffCapMs = CLIENT_LIMITS.backoffCapMs } = options;
   // 16 only keeps the power finite, because the cap applies long before
   return random * Math.min(backoffCapMs, backoffBaseMs * 2 ** Math.min(tries, 16));

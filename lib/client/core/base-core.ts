@@ -6,7 +6,7 @@ import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
-import type { ConnectionId, ConnectionPorts, CoreOptions } from './ports.js';
+import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
 import { PublishSender } from './publish-sender.js';
 import { Token } from './token.js';
 
@@ -22,7 +22,7 @@ export abstract class BaseCore {
   #closedError: HalodError | undefined;
 
   /** `name` is for error messages. */
-  constructor(name: string, options: CoreOptions, ports: ConnectionPorts, limits: PublishLimits) {
+  constructor(name: string, options: ConnectionOptions, ports: ConnectionPorts, limits: PublishLimits) {
     this.#name = name;
     this.#ports = ports;
     this.token = new Token(options, ports);

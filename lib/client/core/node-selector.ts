@@ -4,13 +4,13 @@
  */
 import { backoffMs } from './backoff.js';
 import { CLIENT_LIMITS } from './limits.js';
-import type { ClientRandom, CoreOptions } from './ports.js';
+import type { ClientRandom, ConnectionOptions } from './ports.js';
 
 /** In case a faulty node sends a long list. */
 const FALLBACKS_MAX = 16;
 
 export class NodeSelector {
-  readonly #options: CoreOptions;
+  readonly #options: ConnectionOptions;
   readonly #random: ClientRandom;
   /** The configured addresses, starting at a random one, so that clients with the same list spread over the nodes. */
   readonly #configured: readonly string[];
@@ -22,7 +22,7 @@ export class NodeSelector {
   /** URLs of nodes that refused or broke a connection, and until when they are skipped. */
   readonly #avoidedUntil = new Map<string, number>();
 
-  constructor(options: CoreOptions, random: ClientRandom) {
+  constructor(options: ConnectionOptions, random: ClientRandom) {
     this.#options = options;
     this.#random = random;
     const start = Math.floor(random.next() * options.urls.length);

@@ -64,7 +64,7 @@ export interface ClientPorts extends ConnectionPorts {
 }
 
 /** Shared by the client and the publisher. The defaults are in `CLIENT_LIMITS`. */
-export interface CoreOptions {
+export interface ConnectionOptions {
   readonly urls: readonly string[];
   /** `callback`: the application gives one when the core calls `requestToken`. */
   readonly token?: 'none' | 'callback' | { readonly value: string };
@@ -73,7 +73,7 @@ export interface CoreOptions {
   readonly backoffCapMs?: number | undefined;
 }
 
-export interface ClientCoreOptions extends CoreOptions {
+export interface ClientCoreOptions extends ConnectionOptions {
   /** Absent or '' for an anonymous client, and with a token, because the token names the user. */
   readonly user?: string;
   readonly hasApiKey?: boolean | undefined;

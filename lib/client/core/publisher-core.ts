@@ -9,7 +9,7 @@ import { backoffMs } from './backoff.js';
 import { BaseCore } from './base-core.js';
 import type { Connection } from './connection.js';
 import { NEVER, type PublishLimits } from './limits.js';
-import type { ConnectionId, ConnectionPorts, CoreOptions } from './ports.js';
+import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
 
 const PUBLISH_LIMITS: PublishLimits = { windowMax: 16_384, queueMax: 65_536, queuesMax: 16_384 };
 /** How often the table is fetched, unless it seems outdated earlier. */
@@ -48,7 +48,7 @@ interface Address {
 
 export class PublisherCore extends BaseCore {
   readonly #ports: PublisherPorts;
-  readonly #options: CoreOptions;
+  readonly #options: ConnectionOptions;
   /** By URL. */
   readonly #addresses = new Map<string, Address>();
   #table: ClusterTable | undefined;
@@ -59,7 +59,7 @@ export class PublisherCore extends BaseCore {
   #retryAt = NEVER;
   #tokenFailures = 0;
 
-  constructor(options: CoreOptions, ports: PublisherPorts) {
+  constructor(options: ConnectionOptions, ports: PublisherPorts) {
     super('publisher', options, ports, PUBLISH_LIMITS);
     this.#options = options;
     this.#ports = ports;

@@ -3,10 +3,10 @@ import { CLOSE } from '../../wire/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
-import type { ConnectionPorts, CoreOptions } from './ports.js';
+import type { ConnectionOptions, ConnectionPorts } from './ports.js';
 
 export class Token {
-  readonly #options: CoreOptions;
+  readonly #options: ConnectionOptions;
   readonly #ports: ConnectionPorts;
   readonly #isRenewable: boolean;
   #value: string | undefined;
@@ -17,7 +17,7 @@ export class Token {
   /** Consecutive connections that a node has refused for now. */
   #refusals = 0;
 
-  constructor(options: CoreOptions, ports: ConnectionPorts) {
+  constructor(options: ConnectionOptions, ports: ConnectionPorts) {
     this.#options = options;
     this.#ports = ports;
     this.#isRenewable = options.token === 'callback';
