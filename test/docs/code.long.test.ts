@@ -1,0 +1,76 @@
+/**
+ * The TypeScript in the manual compiles, strictly and against the package's types. Each block is a module of its own. It may use
+ * the names in `GIVEN`, and those that its page declares in comments of the form `<!-- given: declare const db: Pool; -->`.
+ */
+import { execFile } from 'node:child_process';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import test, { type ExecutionContext } from 'ava';
+import { ROOT } from '../architecture/sources.js';
+import { readPages } from './pages.js';
+
+const GIVEN = `
+  declare const server: import('node:http').Server;
+  declare const node: import('halod').Node;
+  declare let client: import('halod/client').Client;
+  declare const room: import('halod/client').Subscription;
+  declare function show(...shown: unknown[]): void;
+  // not a development dependency; test/surroundings runs the adapter with the real package
+  declare module 'resumable-stream/generic';
+`;
+const OPTIONS = {
+  strict: true,
+  noEmit: true,
+  skipLibCheck: true,
+  module: 'nodenext',
+  moduleDetection: 'force',
+  target: 'es2023',
+  jsx: 'react-jsx',
+  types: ['node'],
+};
+
+const pages = await readPages();
+
+function blocksOf(page: string): RegExpExecArray[] {
+  return [...page.matchAll(/^ *```(tsx?)\n(.*?)```/gms)];
+}
+
+/** A folder inside the package, where `halod` resolves to the package itself. */
+async function newFolder(t: ExecutionContext): Promise<string> {
+  await mkdir(join(ROOT, 'tmp'), { recursive: true });
+  const folder = await mkdtemp(join(ROOT, 'tmp', 'manual-'));
+  t.teardown(() => rm(folder, { recursive: true }));
+  return folder;
+}
+
+/** What the program has printed if it fails, and '' if it succeeds. */
+function failureOf(folder: string, ...args: string[]): Promise<string> {
+  return promisify(execFile)(process.execPath, args, { cwd: folder, timeout: 100_000 }).then(
+    () => '',
+    (error: Error & { stdout: string }) => error.stdout + error.message,
+  );
+}
+
+test('every block of TypeScript in the manual compiles', async (t) => {
+  const folder = await newFolder(t);
+  let count = 0;
+  for (const [path, page] of pages) {
+    const given = Array.from(page.matchAll(/<!-- given: (.*?) -->/gs), ([, declarations]) => declarations).join('\n');
+    for (const { 1: extension, 2: code, index } of blocksOf(page)) {
+      const line = page.slice(0, index).split('\n').length;
+      await writeFile(join(folder, `${path.replaceAll('/', '-')}-${line}.${extension}`), code + given);
+      count++;
+    }
+  }
+  await writeFile(join(folder, 'given.d.ts'), GIVEN);
+  await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: OPTIONS }));
+  t.true(count > 30);
+  t.is(await failureOf(folder, join(ROOT, 'node_modules/typescript/bin/tsc')), '');
+});
+
+test('the test on the page about testing passes', async (t) => {
+  const folder = await newFolder(t);
+  await writeFile(join(folder, 'app.test.js'), blocksOf(pages.get('docs/testing.md')!)[0]![2]!);
+  t.is(await failureOf(folder, 'app.test.js'), '');
+});
