@@ -1,4 +1,5 @@
 /** Creates the parts of a node and connects them. The core (node.ts) passes them inputs and the time. */
+import { withTime } from '../wire/entry-bytes.js';
 import { CLOSE } from '../wire/errors.js';
 import type { Slot } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
@@ -236,13 +237,10 @@ export class Parts {
       hasJustWoken: (now) => this.channels.hasJustWoken(now),
       append: (request, now) => this.channels.append(request, now),
       nextHopTo: (owner) => this.network.nextHopTo(owner),
-      forward: (...args) => this.network.forward(...args),
       answer: (...args) => this.network.answer(...args),
       isStored: (...args) => this.channels.isStored(...args),
-      deliverEphemeral: ({ channel, user, explicitId, data }, isHereOnly, now) => {
-        const message = { channel, user, id: explicitId, data, time: Math.floor(this.clock.at(now)) };
-        this.feeds.onEphemeral(message, isHereOnly);
-      },
+      deliverEphemeral: (entry, isHereOnly, now) =>
+        this.feeds.onEphemeral(withTime(entry, Math.floor(this.clock.at(now))), isHereOnly),
     });
   }
 

@@ -3,7 +3,6 @@
  * nodes send each other every two seconds.
  */
 import type { AppendResult } from '../wire/entry.js';
-import type { ForwardedPublish } from '../wire/forwards.js';
 import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
@@ -146,15 +145,9 @@ export class PeerNetwork {
     this.send(to, encodeRouting(message), roughSizeOf(message));
   }
 
-  /** `req`: this node's number for the publish, which the answer repeats. */
-  forward(to: NodeId, publish: ForwardedPublish, req: number, ageMs: number): void {
-    this.#outbox.forward(to, publish, req, ageMs);
-    this.#ports.requestFlush();
-  }
-
-  /** `id`: that in the publish. `isDelegated`: the publish has succeeded once `to` has stored the entry. */
-  answer(to: NodeId, req: number, id: string, result: AppendResult, isDelegated: boolean): void {
-    this.#outbox.answer(to, req, id, result, isDelegated);
+  /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
+  answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
+    this.#outbox.answer(to, req, result, isDelegated);
     this.#ports.requestFlush();
   }
 
@@ -183,8 +176,8 @@ export class PeerNetwork {
   }
 }
 
-/** 64 bytes for the message, and 64 plus the data for each entry. */
 function roughSizeOf(message: RoutingMessage): number {
+  if (message.type === 'forward') return message.bytes.length;
   const entries = message.type === 'feed-entries' || message.type === 'read-answer' ? message.entries : [];
-  return entries.reduce((bytes, { data }) => bytes + data.length + 64, 64);
+  return entries.reduce((sum, { bytes, others }) => sum + bytes.length + others.length, 64);
 }

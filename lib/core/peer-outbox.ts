@@ -3,9 +3,9 @@
  * …messages]. Every message is a positional array that begins with the number of its type.
  */
 import { Packr, Unpackr } from 'msgpackr';
+import { AnswersWriter } from '../wire/answers.js';
 import type { AppendResult } from '../wire/entry.js';
 import { MalformedFrame } from '../wire/errors.js';
-import { AnswersWriter, type ForwardedPublish, ForwardsWriter } from '../wire/forwards.js';
 import type { NodeId } from '../wire/ids.js';
 import { LIMITS } from '../wire/limits.js';
 import { scanMsgpack } from '../wire/msgpack-scan.js';
@@ -31,14 +31,13 @@ export interface PeerFrame {
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 
-/** Once the collected publishes exceed this, they become one message, and the next publish begins another. Answers likewise. */
+/** Once the collected answers exceed this, they become one message, and the next answer begins another. */
 const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 
 class PeerQueue {
   messages: EncodedMessage[] = [];
   bytes = 0;
-  #forwards: ForwardsWriter | null = null;
   #answers: AnswersWriter | null = null;
 
   add(message: EncodedMessage, roughBytes: number): void {
@@ -46,37 +45,19 @@ class PeerQueue {
     this.bytes += roughBytes + HEADER_BYTES;
   }
 
-  forward(publish: ForwardedPublish, req: number, ageMs: number): void {
-    this.#forwards ??= new ForwardsWriter(BATCH_BYTES_INITIAL);
-    this.#forwards.add(publish, req, ageMs);
-    if (this.#forwards.length > BATCH_BYTES_MAX) this.#flushForwards(this.#forwards);
-  }
-
   /** `isDelegated`: the publish has succeeded once the peer has stored its entry. */
-  answer(req: number, id: string, result: AppendResult, isDelegated: boolean): void {
+  answer(req: number, result: AppendResult, isDelegated: boolean): void {
     this.#answers ??= new AnswersWriter(BATCH_BYTES_INITIAL);
-    this.#answers.add(req, id, result, isDelegated);
+    this.#answers.add(req, result, isDelegated);
     if (this.#answers.length > BATCH_BYTES_MAX) this.#flushAnswers(this.#answers);
   }
 
-  /** Nothing waits except answers. They are less urgent, because no other message depends on them. */
-  get hasAnswersOnly(): boolean {
-    return this.messages.length === 0 && (this.#forwards === null || this.#forwards.length === 0);
-  }
-
-  /** Removes and returns all messages. Messages of the same kind keep their order. */
+  /** Removes and returns all messages, with the answers last. */
   take(): EncodedMessage[] {
-    if (this.#forwards !== null) this.#flushForwards(this.#forwards);
     if (this.#answers !== null) this.#flushAnswers(this.#answers);
     const { messages } = this;
     this.messages = [];
     return messages;
-  }
-
-  #flushForwards(writer: ForwardsWriter): void {
-    const { length } = writer;
-    if (length > 0) this.add(encodeRouting({ type: 'forwards', bytes: writer.slice(0, length) }), length);
-    writer.clear();
   }
 
   #flushAnswers(writer: AnswersWriter): void {
@@ -93,12 +74,8 @@ export class PeerOutbox {
     this.#queueOf(to).add(message, roughBytes);
   }
 
-  forward(to: NodeId, publish: ForwardedPublish, req: number, ageMs: number): void {
-    this.#queueOf(to).forward(publish, req, ageMs);
-  }
-
-  answer(to: NodeId, req: number, id: string, result: AppendResult, isDelegated: boolean): void {
-    this.#queueOf(to).answer(req, id, result, isDelegated);
+  answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
+    this.#queueOf(to).answer(req, result, isDelegated);
   }
 
   delete(to: NodeId): void {
@@ -112,7 +89,8 @@ export class PeerOutbox {
     send: (to: NodeId, frame: Uint8Array) => void,
   ): void {
     for (const [to, queue] of this.#queues) {
-      if (what === 'urgent' && queue.hasAnswersOnly) continue;
+      // answers are less urgent, because no other message depends on them
+      if (what === 'urgent' && queue.messages.length === 0) continue;
       const messages = queue.take();
       if (messages.length === 0) continue;
       const parts = queue.bytes <= FRAME_BYTES_TARGET ? [messages] : splitByBytes(messages);

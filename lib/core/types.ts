@@ -3,7 +3,7 @@
  * copies) and feeds (readers).
  */
 import type { GapReason } from '../wire/client.js';
-import type { AppendResult, NewMessage } from '../wire/entry.js';
+import type { AppendResult, Entry, NewMessage } from '../wire/entry.js';
 import { ERROR_MEANINGS } from '../wire/error-meanings.js';
 import type { ErrorCode } from '../wire/errors.js';
 import type { NodeId } from '../wire/ids.js';
@@ -19,19 +19,21 @@ export interface Gap {
   readonly position: Position;
 }
 
-/**
- * A publish on its way to the owner of its channel. It is one object from arrival to answer, without closures or
- * promises, because a node handles many thousands per second.
- */
+/** A publish from a client or an app of this node. */
 export interface AppendRequest extends NewMessage {
   /** When the publisher first tried to send it, by this node's monotonic clock. */
   readonly firstTriedAt: number;
   /** Only for ephemeral messages: the one node whose readers get it. By default readers on all nodes do. */
   readonly toNode?: NodeId | undefined;
-  /** Set if another node forwarded the publish. */
-  readonly ackDelegate?: AckDelegate | undefined;
   /** Answers the publisher. Called once, synchronously or later. */
   done(result: AppendResult): void;
+}
+
+/** A publish that has reached the owner of its channel. */
+export interface EntryRequest extends Pick<AppendRequest, 'firstTriedAt' | 'done'> {
+  readonly entry: Entry;
+  /** Set if another node forwarded the publish. */
+  readonly ackDelegate?: AckDelegate | undefined;
 }
 
 /** Lets the node that forwarded a publish answer the publisher by itself, which saves a message. */

@@ -1,14 +1,9 @@
 /**
  * Writer and reader for the binary formats between nodes. Numbers are unsigned LEB128. A text is its length in bytes × 2
- * (+ 1 if it is not ASCII), then its bytes. Data is its length as four bytes, then its bytes. The reader checks everything.
+ * (+ 1 if it is not ASCII), then its bytes. The reader checks everything.
  */
-import type { Data } from './client.js';
 import { MalformedFrame } from './errors.js';
 import type { LogId } from './ids.js';
-import { LIMITS } from './limits.js';
-
-/** How data was written. The flags of the message that contains the data say in which of these forms. */
-export type DataForm = 'ascii' | 'utf8' | 'bytes';
 
 /** Undocumented methods behind Buffer.toString: a third faster on short texts, and in Node since 2010. */
 export type BufferWithSlices = Buffer & {
@@ -80,23 +75,6 @@ export class ByteWriter {
     }
   }
 
-  /** The caller must have reserved four bytes for the length, and three for each character of a string. */
-  protected putData(data: Data): DataForm {
-    const lengthAt = this.at;
-    this.at += 4;
-    let form: DataForm = 'bytes';
-    let { length } = data;
-    if (typeof data === 'string') {
-      length = this.buffer.write(data, this.at);
-      form = length === data.length ? 'ascii' : 'utf8';
-    } else {
-      this.buffer.set(data, this.at);
-    }
-    this.at += length;
-    this.buffer.writeUInt32LE(length, lengthAt);
-    return form;
-  }
-
   #rewriteAsUtf8(text: string, start: number): void {
     this.at = start;
     this.uint(Buffer.byteLength(text) * 2 + 1);
@@ -147,59 +125,24 @@ export class ByteReader {
     return value & 1 ? -(value + 1) / 2 : value / 2;
   }
 
-  /** Returns `known` if the bytes are equal to it, which saves creating a string. */
-  protected logId(known = ''): LogId {
-    const id = this.#ascii(8, known);
-    if (id !== known && !isLogId(id)) malformed('log');
-    return id as LogId;
+  protected logId(): LogId {
+    const id = this.take(8).toString('latin1');
+    return isLogId(id) ? (id as LogId) : malformed('log');
   }
 
-  /** '' if the publisher does not number its messages. `known` as in `logId`. */
-  protected publisherName(known = ''): string {
-    const name = this.text(LIMITS.publisherBytesMax, known);
-    if (name !== known && !isPublisher(name)) malformed('publisher');
-    return name;
-  }
-
-  /** Returns `known` if the bytes are equal to it, which saves creating a string. */
-  protected text(bytesMax: number, known = ''): string {
+  protected text(bytesMax: number): string {
     const head = this.uint();
-    const length = Math.floor(head / 2);
-    if (length > bytesMax || this.#at + length > this.#buffer.length) malformed('text');
-    if ((head & 1) === 0) return this.#ascii(length, known);
-    const text = this.#buffer.utf8Slice(this.#at, this.#at + length);
+    const from = this.#at;
+    this.#at += Math.floor(head / 2);
+    if (this.#at - from > bytesMax || this.#at > this.#buffer.length) malformed('text');
+    return head & 1 ? this.#buffer.utf8Slice(from, this.#at) : this.#buffer.latin1Slice(from, this.#at);
+  }
+
+  /** A view of the next bytes. */
+  protected take(length: number): Buffer {
     this.#at += length;
-    return text;
-  }
-
-  /**
-   * Copies the data, so that a message in history does not keep a whole frame in memory. The check of its length is rough,
-   * because the node that received the publish has checked it exactly.
-   */
-  protected takeData(form: DataForm): Data {
-    if (this.#at + 4 > this.#buffer.length) malformed('length');
-    const length = this.#buffer.readUInt32LE(this.#at);
-    this.#at += 4;
-    const from = this.#at;
-    const end = from + length;
-    if (end > this.#buffer.length || length > LIMITS.dataBytesMax * 2) malformed('data');
-    this.#at = end;
-    if (form === 'ascii') return this.#buffer.latin1Slice(from, end);
-    if (form === 'utf8') return this.#buffer.utf8Slice(from, end);
-    return Uint8Array.prototype.slice.call(this.#buffer, from, end);
-  }
-
-  #ascii(length: number, known: string): string {
-    const from = this.#at;
-    const end = from + length;
-    if (end > this.#buffer.length) malformed('text');
-    this.#at = end;
-    if (length === known.length) {
-      let i = 0;
-      while (i < length && this.#buffer[from + i] === known.charCodeAt(i)) i++;
-      if (i === length) return known;
-    }
-    return this.#buffer.latin1Slice(from, end);
+    if (this.#at > this.#buffer.length) malformed('end');
+    return this.#buffer.subarray(this.#at - length, this.#at);
   }
 }
 

@@ -6,6 +6,7 @@
  */
 import type { ErrorBody, HalodError } from './errors.js';
 import type { KindFields, MessageKind } from './message-kind.js';
+import type { TaggedFields } from './tagged-fields.js';
 
 export const SUBPROTOCOLS = ['halod.v1.json', 'halod.v1.msgpack'] as const;
 export type Subprotocol = (typeof SUBPROTOCOLS)[number];
@@ -17,7 +18,7 @@ export type Data = string | Uint8Array;
 export type After = 'now' | 'start' | (string & {});
 
 /** One message to publish. `publisher` and `seq` give it a place in that publisher session's sequence in this channel. */
-export interface PublishItem {
+export interface PublishItem extends TaggedFields {
   readonly channel: string;
   /** JSON text or bytes, which the codecs take from the `data` field of a frame. */
   readonly data: Data;
@@ -93,7 +94,7 @@ export interface PublishedResult {
 export type PublishOutcome = PublishedResult | { readonly error: ErrorBody };
 
 /** A message as JSON, the same for all transports. Publisher and seq are present if the publisher numbers its messages. */
-export interface WireMessage<T = unknown> extends KindFields {
+export interface WireMessage<T = unknown> extends KindFields, TaggedFields {
   readonly id: string;
   readonly channel: string;
   readonly data: T;

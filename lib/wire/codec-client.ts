@@ -1,6 +1,6 @@
 /**
  * Frames between clients and nodes as JSON. Reads and checks every field of messages from clients and apps, and writes the
- * answers of a node. Data is passed on as the text that came in, without being decoded. Runs in browsers too.
+ * answers of a node. Data is passed on as the text that came in, without being decoded.
  */
 
 import { startWithLast } from './after.js';
@@ -12,11 +12,12 @@ import { type ErrorBody, HalodError } from './errors.js';
 import { type DataOf, dataOfSingle, type Fields, hasLineBreaks, jsonDataOf } from './json-data.js';
 import { elementStarts, hasMoreValues, skipSpace } from './json-scan.js';
 import { LIMITS } from './limits.js';
-import { fieldsOfKind, jsonOfKind, kindOf } from './message-kind.js';
+import { fieldsOfKind, isEnd, jsonOfKind, kindOf } from './message-kind.js';
 import { PUBLISHER_NAME } from './names.js';
 import { checkForTypos } from './nearest.js';
 import { checkSize } from './payload.js';
 import { readPresenceRequest } from './presence-request.js';
+import { taggedFieldsOf } from './tagged-fields.js';
 
 /** Gets the messages of a frame one by one, and the errors of those that are invalid. */
 export interface MessageHandler {
@@ -157,8 +158,7 @@ function readItem(item: unknown, index: number, dataOf: DataOf): PublishItem {
   const { id, publisher, seq, ageMs, as } = item;
   const channel = channelOf(item);
   const kind = kindOf(item);
-  const isEnd = kind === 'end' || kind === 'failure';
-  if (item['data'] === undefined && !isEnd) throw new HalodError('bad-request', 'data is missing');
+  if (item['data'] === undefined && !isEnd(kind)) throw new HalodError('bad-request', 'data is missing');
   if (kind === 'ephemeral' && publisher !== undefined) {
     throw new HalodError('bad-request', 'a message with "keep": false has no number: leave out publisher and seq');
   }
@@ -198,7 +198,9 @@ export function entryFields(entry: Entry): string {
   const json = typeof data === 'string' ? `,"data":${data}` : `,"data":"${encodeBase64(data)}","encoding":"base64"`;
   const user = hasUser(entry) ? `,"user":${quoted(entry.user)}` : '';
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
-  return `"id":${quoted(entry.id)},"channel":${quoted(entry.channel)}${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}}`;
+  const tagged = taggedFieldsOf(entry);
+  const more = tagged === null ? '' : `,${JSON.stringify(tagged).slice(1, -1)}`;
+  return `"id":${quoted(entry.id)},"channel":${quoted(entry.channel)}${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
 }
 
 function hasUser({ user }: Entry): boolean {
@@ -226,6 +228,7 @@ export function wireMessageOf(entry: Entry): WireMessage & { encoding?: never } 
     ...(hasUser(entry) ? { user: entry.user } : {}),
     ...(entry.seq > 0 ? { publisher: entry.publisher, seq: entry.seq } : {}),
     ...fieldsOfKind(entry.kind),
+    ...taggedFieldsOf(entry),
   };
 }
 

@@ -1,17 +1,18 @@
 /**
- * One message in one log, as bytes, the same on the network, in memory and on disk. So a message is encoded once, by its owner,
- * and becomes an object only when it is delivered.
+ * One message as bytes: the same when it is forwarded, copied, streamed to the nodes of its readers, kept in memory and on disk.
+ * The node that receives a publish writes the body, and leaves the place empty. The owner of the channel fills that in.
  *
- *   head u32   stamp u56   s u32   back varint   slot u16   log 8   channel   [user]   [publisher  seq varint]   [id]
- *   [kind u8]   data
+ *   place   head u32   stamp u56   s u32   back varint   slot u16   log 8
+ *   body    channel   [user]   [publisher  seq varint]   [id]   [kind u8   (tag u8  value)*]   data
  *
  * The lowest 12 bits of `head` are flags, the others the total length. Numbers are little-endian. `stamp` is the time, `s` the
- * entry's number in the log, and `back` is `s` minus the number of the channel's previous entry, or 0 if none. A name is one
- * byte of length and its UTF-8. `data` takes the rest.
+ * entry's number in the log, and `back` is `s` minus the number of the channel's previous entry, or 0 if none. A name or value is
+ * one byte of length and its UTF-8. The top bit of the kind and of a tag says that a tagged field follows (tagged-fields.ts).
+ * `data` takes the rest.
  */
-import { type BufferWithSlices, malformed } from './bytes.js';
+import { type BufferWithSlices, isLogId, isPublisher, malformed } from './bytes.js';
 import type { Data } from './client.js';
-import { type Entry, type NewMessage, withoutData } from './entry.js';
+import { type Entry, messageIdOf, type NewMessage, withoutData } from './entry.js';
 import {
   DATA_IS_ASCII,
   DATA_IS_BYTES,
@@ -23,6 +24,7 @@ import {
   IS_FIRST,
   IS_NUMBERED,
   IS_REMOVED,
+  LOCAL_FLAGS,
   NAMES_ARE_ASCII,
   PART,
   S_AT,
@@ -32,16 +34,21 @@ import type { LogId, Slot } from './ids.js';
 import { endOfData } from './json-bytes.js';
 import { isDataText } from './json-check.js';
 import { LIMITS } from './limits.js';
-import { MESSAGE_KINDS, type MessageKind } from './message-kind.js';
+import { isEnd, MESSAGE_KINDS, type MessageKind } from './message-kind.js';
+import { isLongerThan } from './names.js';
 import { readStamp, readUint32, writeStamp, writeUint32 } from './numbers.js';
+import { TAGGED_FIELDS, type TaggedFields, taggedFieldsOf } from './tagged-fields.js';
 
 const BACK_AT = 15;
-/** head, stamp, s, back, slot and log. */
-const FIXED_BYTES = 4 + 7 + 4 + 5 + 2 + 8;
+/** The length of a place whose `back` takes one byte, like the empty one. It may take four more. */
+const PLACE_BYTES = 4 + 7 + 4 + 1 + 2 + 8;
+const BACK_EXTRA_BYTES = 4;
 /** At most: the lengths of four names, `seq`, and the kind. */
 const OTHER_BYTES = 4 + 8 + 1;
-/** Up to this length, `roomFor` reserves three bytes per character, the most that UTF-8 needs, instead of counting them. */
-const SHORT_TEXT = 4_096;
+const TAGGED_BYTES_MAX = TAGGED_FIELDS.length * (2 + 255);
+const TAG_FOLLOWS = 0x80;
+/** Flags that only a stored entry may have. With the bit of `PART.run`, it would not be an entry at all. */
+const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
 
 /** A stamp is a time in 1/4096 ms since 1970, so that messages of one millisecond have an order. */
 export const STAMPS_PER_MS = 4_096;
@@ -59,28 +66,69 @@ export interface EntryPlace {
   readonly isFirst: boolean;
 }
 
-/** The most bytes that `writeEntry` can need. A higher estimate would waste memory at the end of each block of entries. */
-export function roomFor({ channel, user, publisher, explicitId, data }: NewMessage): number {
-  const names = (channel.length + user.length + publisher.length + explicitId.length) * 3;
-  const head = FIXED_BYTES + OTHER_BYTES + names;
-  if (typeof data !== 'string') return head + data.length;
-  return head + (data.length <= SHORT_TEXT ? data.length * 3 : Buffer.byteLength(data));
+export const NO_PLACE: EntryPlace = { slot: 0, log: '--------' as LogId, s: 0, previous: 0, stamp: 0, isFirst: false };
+
+/** Writes a message that enters the cluster here. */
+export function newEntry(message: NewMessage): Entry {
+  return entryOf(message, taggedFieldsOf(message), message.channel, bytesOf(message), NO_PLACE.log, 0, 0, '');
 }
 
-/** Writes an entry at `start`; returns where it ends. */
-export function writeEntry(buffer: Buffer, start: number, message: NewMessage, place: EntryPlace): number {
-  const { user, publisher, explicitId, data } = message;
-  const { s, previous, slot, log } = place;
-  let flags = PART.entry | (place.isFirst ? IS_FIRST : 0);
-  writeStamp(buffer, start + STAMP_AT, place.stamp);
+export function bytesOf(message: NewMessage, place = NO_PLACE): Buffer {
+  const { channel, user, publisher, explicitId, data } = message;
+  const tagged = taggedFieldsOf(message);
+  // a character takes up to three bytes
+  const names = (channel.length + user.length + publisher.length + explicitId.length) * 3;
+  const fields = PLACE_BYTES + BACK_EXTRA_BYTES + OTHER_BYTES + names + (tagged === null ? 0 : TAGGED_BYTES_MAX);
+  const buffer = Buffer.allocUnsafe(fields + Buffer.byteLength(data));
+  return buffer.subarray(0, writeBody(buffer, writePlace(buffer, 0, place), message, tagged, place));
+}
+
+/** The most bytes that `placeEntry` can need. */
+export function roomFor(unplaced: Buffer): number {
+  return unplaced.length + BACK_EXTRA_BYTES;
+}
+
+/** Copies an entry whose place is empty to `start`, and gives it this place. Returns where it ends. */
+export function placeEntry(buffer: Buffer, start: number, unplaced: Buffer, place: EntryPlace): number {
+  const bodyAt = writePlace(buffer, start, place);
+  const end = bodyAt + unplaced.copy(buffer, bodyAt, PLACE_BYTES);
+  writeHead(buffer, start, end, readUint32(unplaced, 0) & 4095, place);
+  return end;
+}
+
+/** An ephemeral message gets only a time for its place. */
+export function withTime(entry: Entry, time: number): Entry {
+  writeStamp(entry.bytes, STAMP_AT, time * STAMPS_PER_MS);
+  return { ...entry, time };
+}
+
+/** Returns where the body starts. */
+function writePlace(buffer: Buffer, start: number, { stamp, s, previous, slot, log }: EntryPlace): number {
+  writeStamp(buffer, start + STAMP_AT, stamp);
   writeUint32(buffer, start + S_AT, s);
   let at = writeVarint(buffer, start + BACK_AT, previous === 0 ? 0 : s - previous);
   buffer[at++] = slot & 0xff;
   buffer[at++] = slot >> 8;
   for (let i = 0; i < 8; i++) buffer[at++] = log.charCodeAt(i);
-  const namesAt = at;
-  at = writeName(buffer, at, message.channel);
-  let bytesIfAscii = 1 + message.channel.length;
+  return at;
+}
+
+function writeHead(buffer: Buffer, start: number, end: number, flags: number, { isFirst }: EntryPlace): void {
+  writeUint32(buffer, start, (end - start) * 4096 + (flags | PART.entry | (isFirst ? IS_FIRST : 0)));
+}
+
+/** Writes the body at `bodyAt`, and the head at 0. Returns where the entry ends. */
+function writeBody(
+  buffer: Buffer,
+  bodyAt: number,
+  m: NewMessage,
+  tagged: TaggedFields | null,
+  place: EntryPlace,
+): number {
+  const { user, publisher, explicitId, kind, data } = m;
+  let flags = 0;
+  let at = writeName(buffer, bodyAt, m.channel);
+  let bytesIfAscii = 1 + m.channel.length;
   if (user !== '') {
     flags |= HAS_USER;
     at = writeName(buffer, at, user);
@@ -90,7 +138,7 @@ export function writeEntry(buffer: Buffer, start: number, message: NewMessage, p
     flags |= IS_NUMBERED;
     at = writeName(buffer, at, publisher);
     const seqAt = at;
-    at = writeVarint(buffer, at, message.seq);
+    at = writeVarint(buffer, at, m.seq);
     bytesIfAscii += 1 + publisher.length + at - seqAt;
   }
   if (explicitId !== '') {
@@ -99,10 +147,11 @@ export function writeEntry(buffer: Buffer, start: number, message: NewMessage, p
     bytesIfAscii += 1 + explicitId.length;
   }
   // other characters take more than one byte
-  if (at - namesAt === bytesIfAscii) flags |= NAMES_ARE_ASCII;
-  if (message.kind !== undefined) {
+  if (at - bodyAt === bytesIfAscii) flags |= NAMES_ARE_ASCII;
+  if (kind !== undefined || tagged !== null) {
     flags |= HAS_KIND;
-    buffer[at++] = MESSAGE_KINDS.indexOf(message.kind) + 1;
+    buffer[at++] = kind === undefined ? 0 : MESSAGE_KINDS.indexOf(kind) + 1;
+    if (tagged !== null) at = writeTagged(buffer, at, tagged);
   }
   if (typeof data === 'string') {
     const length = buffer.write(data, at);
@@ -113,8 +162,39 @@ export function writeEntry(buffer: Buffer, start: number, message: NewMessage, p
     buffer.set(data, at);
     at += data.length;
   }
-  writeUint32(buffer, start, (at - start) * 4096 + flags);
+  writeHead(buffer, 0, at, flags, place);
   return at;
+}
+
+/** `start` is after the kind. */
+function writeTagged(buffer: Buffer, start: number, tagged: TaggedFields): number {
+  let at = start;
+  let previousAt = start - 1;
+  for (const { tag, name } of TAGGED_FIELDS) {
+    if (tagged[name] === undefined) continue;
+    buffer[previousAt]! |= TAG_FOLLOWS;
+    previousAt = at;
+    buffer[at++] = tag;
+    at = writeName(buffer, at, String(tagged[name]));
+  }
+  return at;
+}
+
+/** All entries are created here, so that V8 gives them one class. */
+function entryOf(
+  message: Omit<NewMessage, 'channel'>,
+  tagged: TaggedFields | null,
+  channel: string,
+  bytes: Buffer,
+  logId: LogId,
+  s: number,
+  time: number,
+  others: string,
+): Entry {
+  const { user, explicitId, publisher, seq, data, kind } = message;
+  const id = messageIdOf({ explicitId, publisher, seq });
+  const entry = { channel, user, explicitId, publisher, seq, data, kind, id, bytes, logId, s, time, others };
+  return tagged === null ? entry : Object.assign(entry, tagged);
 }
 
 const EMPTY = Buffer.alloc(0) as BufferWithSlices;
@@ -136,6 +216,7 @@ export class EntryReader {
   #userAt = 0;
   #publisherAt = 0;
   #idAt = 0;
+  #kindAt = 0;
   #dataAt = 0;
 
   /** For bytes that this node wrote: checks nothing. */
@@ -170,29 +251,43 @@ export class EntryReader {
     }
     this.#idAt = at;
     if (this.#flags & HAS_EXPLICIT_ID) at += 1 + buffer[at]!;
-    if (this.#flags & HAS_KIND) at++;
+    this.#kindAt = at;
+    let tag = this.#flags & HAS_KIND ? buffer[at++]! : 0;
+    for (; tag & TAG_FOLLOWS; at += 2 + buffer[at + 1]!) tag = buffer[at]!;
     this.#dataAt = at;
     return this;
   }
 
   /**
-   * For bytes from a peer or from disk. Flags of the sender's memory may still be set: see `clearLocalFlags`.
+   * For a stored entry from a peer or from disk. Flags of the sender's memory may still be set: see `clearLocalFlags`.
    * @throws Error if the bytes are malformed
    */
   readChecked(buffer: Buffer, start: number, end: number): this {
-    if (start + FIXED_BYTES > end) malformed('end');
+    this.readCheckedBody(buffer, start, end);
+    if (this.s === 0 || this.previous < 0 || this.previous >= this.s) malformed('order');
+    if (this.#storedKind === 'ephemeral' || this.#storedKind === 'erased') malformed('kind');
+    return this;
+  }
+
+  /** The same, but the place may be anything. */
+  readCheckedBody(buffer: Buffer, start: number, end: number): this {
+    if (start + PLACE_BYTES > end) malformed('end');
     this.read(buffer, start);
     const flags = this.#flags;
     const isNumbered = (flags & IS_NUMBERED) !== 0;
     // `#dataAt` is NaN if a name would end beyond the buffer, so the comparison must be negated
     if (!(this.#dataAt <= start + this.length) || start + this.length > end) malformed('length');
-    if (this.s === 0 || this.previous < 0 || this.previous >= this.s) malformed('order');
     if (buffer[this.#channelAt] === 0 || (isNumbered && (this.seq === 0 || buffer[this.#publisherAt] === 0)))
       malformed('names');
     if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
-    if (flags & HAS_KIND && !this.isEnd && !this.isDeletion) malformed('kind');
+    if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
     if (start + this.length - this.#dataAt > LIMITS.dataBytesMax * 2) malformed('data');
     return this;
+  }
+
+  /** A view of the entry, which a deletion may still erase. */
+  get bytes(): Buffer {
+    return this.#buffer.subarray(this.#start, this.#start + this.length);
   }
 
   get time(): number {
@@ -236,13 +331,28 @@ export class EntryReader {
   }
 
   get kind(): MessageKind | undefined {
-    return this.#flags & HAS_KIND ? MESSAGE_KINDS[this.#buffer[this.#dataAt - 1]! - 1] : undefined;
+    return this.isErased ? 'erased' : this.#storedKind;
+  }
+
+  get #storedKind(): MessageKind | undefined {
+    return this.#flags & HAS_KIND ? MESSAGE_KINDS[(this.#buffer[this.#kindAt]! & ~TAG_FOLLOWS) - 1] : undefined;
+  }
+
+  /** Null if it has none. Tags of later releases are skipped. */
+  get tagged(): TaggedFields | null {
+    if (this.#dataAt <= this.#kindAt + 1) return null;
+    const buffer = this.#buffer;
+    const fields: Record<string, unknown> = {};
+    for (let at = this.#kindAt + 1; at < this.#dataAt; at += 2 + buffer[at + 1]!) {
+      const field = TAGGED_FIELDS.find(({ tag }) => tag === (buffer[at]! & ~TAG_FOLLOWS));
+      if (field !== undefined) fields[field.name] = field.parse(buffer.utf8Slice(at + 2, at + 2 + buffer[at + 1]!));
+    }
+    return fields;
   }
 
   /** The last message of its channel. */
   get isEnd(): boolean {
-    const { kind } = this;
-    return kind === 'end' || kind === 'failure';
+    return isEnd(this.#storedKind);
   }
 
   /** It ends its channel, and the app gets no message for it: see `hasContent`. */
@@ -310,20 +420,24 @@ export class EntryReader {
     return this.hasExplicitId && this.#nameIs(this.#idAt, explicitId) && this.isOfUser(user);
   }
 
-  /** Creates the object that is delivered. `others`: see `Entry`. */
+  /**
+   * Creates the object that is delivered. `others`: see `Entry`. Data is checked here and not when a copy arrives, so that copies
+   * and files keep the entry as it was stored.
+   */
   toEntry(log: LogId, channel: string, others: string): Entry {
-    const { s, seq, time, user, publisher, explicitId, data } = this;
-    const kind = this.isErased ? 'erased' : this.kind;
-    const id = explicitId === '' ? `${publisher}.${seq}` : explicitId;
-    const entry = { logId: log, s, channel, id, user, publisher, seq, time, data, others };
-    const withKind = kind === undefined ? entry : { ...entry, kind };
-    return this.#isValid(data) ? withKind : withoutData(withKind);
+    return this.toValidEntry(log, channel, others) ?? withoutData(this.#toEntry(log, channel, others));
   }
 
-  /** Checked on the way out and not on arrival, so that copies and files keep the entry as it was stored. */
-  #isValid(data: Data): boolean {
-    if (typeof data !== 'string') return true;
-    return endOfData(this.#buffer, this.#dataAt) === this.#start + this.length || isDataText(data);
+  /** The same, but null if the data is not valid. */
+  toValidEntry(log: LogId, channel: string, others: string): Entry | null {
+    const entry = this.#toEntry(log, channel, others);
+    if (typeof entry.data !== 'string') return entry;
+    const isValid = endOfData(this.#buffer, this.#dataAt) === this.#start + this.length || isDataText(entry.data);
+    return isValid ? entry : null;
+  }
+
+  #toEntry(log: LogId, channel: string, others: string): Entry {
+    return entryOf(this, this.tagged, channel, this.bytes, log, this.s, this.time, others);
   }
 
   #name(at: number): string {
@@ -339,6 +453,40 @@ export class EntryReader {
     for (let i = 0; i < length; i++) if (this.#buffer[at + 1 + i] !== name.charCodeAt(i)) return false;
     return true;
   }
+}
+
+const peerReader = new EntryReader();
+
+/**
+ * Reads a publish that a peer has forwarded. Null if its data is not valid, which older nodes have let through.
+ * @throws Error if the bytes are malformed
+ */
+export function readForwarded(bytes: Buffer): Entry | null {
+  const reader = readWhole(bytes);
+  if (bytes[BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(bytes, 0) & NOT_FOR_BODIES) malformed('place');
+  const entry = reader.toValidEntry(NO_PLACE.log, reader.channel, '');
+  return entry && checkNames(entry);
+}
+
+/** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
+export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
+  const reader = readWhole(bytes);
+  const { log } = reader;
+  if (!isLogId(log) || !reader.isOfChannel(channel)) malformed('place');
+  return checkNames(reader.toEntry(log, channel, others));
+}
+
+function readWhole(bytes: Buffer): EntryReader {
+  if (peerReader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
+  return peerReader;
+}
+
+function checkNames(entry: Entry): Entry {
+  const { channel, user, explicitId, publisher, seq } = entry;
+  if (isLongerThan(channel, LIMITS.channelBytesMax) || isLongerThan(user, LIMITS.userBytesMax)) malformed('names');
+  if (isLongerThan(explicitId, LIMITS.messageIdBytesMax) || !Number.isSafeInteger(seq)) malformed('id');
+  if (isLongerThan(publisher, LIMITS.publisherBytesMax) || !isPublisher(publisher)) malformed('publisher');
+  return entry;
 }
 
 function writeName(buffer: Buffer, start: number, name: string): number {

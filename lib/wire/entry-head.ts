@@ -20,7 +20,7 @@ export const IS_DUPLICATE = 512;
 export const HAS_KIND = 1024;
 /** The entry's owner knew of no earlier one in the channel, not even a removed one. */
 export const IS_FIRST = 2048;
-const LOCAL_FLAGS = IS_REMOVED | IS_DUPLICATE;
+export const LOCAL_FLAGS = IS_REMOVED | IS_DUPLICATE;
 
 export const STAMP_AT = 4;
 export const S_AT = 11;

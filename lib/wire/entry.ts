@@ -1,9 +1,10 @@
-/** A stored message as nodes hand it to each other and to transports, and the answer to a publish. */
+/** A message as an object, and the answer to a publish. entry-bytes.ts has its bytes. */
 import type { Data, ListedDeletion } from './client.js';
 import type { ErrorCode } from './errors.js';
 import type { LogId } from './ids.js';
-import type { MessageKind } from './message-kind.js';
+import { isEnd, type MessageKind } from './message-kind.js';
 import { formatPosition, type Position } from './position.js';
+import type { TaggedFields } from './tagged-fields.js';
 
 /**
  * The `user` of messages from anonymous clients; those of the app itself have ''. Ids are separate for each user, so an
@@ -12,61 +13,43 @@ import { formatPosition, type Position } from './position.js';
  */
 export const ANONYMOUS = '\0';
 
-/** A message to publish, before it has a place in a log. */
-export interface NewMessage {
+/** The body of a message: what the node that receives a publish fills in. */
+export interface NewMessage extends TaggedFields {
   readonly channel: string;
   /** The sender, set by the node that received the publish: '' for the app itself, `ANONYMOUS` for anonymous clients. */
   readonly user: string;
   /** The id that the publisher chose, or a random one from the node; '' if the id is `<publisher>.<seq>`. */
   readonly explicitId: string;
+  /** '' and 0 if the publisher does not number its messages. */
   readonly publisher: string;
   readonly seq: number;
   readonly data: Data;
   readonly kind?: MessageKind | undefined;
 }
 
-/** One message in one log, identified by (logId, s). Only its deletion changes it. */
-export interface Entry {
+/**
+ * A message with its bytes and its place, which is (logId, s). Before its owner has stored it, `s` and `time` are 0. An ephemeral
+ * message is in no log, so its `logId`, `s` and `others` are those of the position that its readers have.
+ */
+export interface Entry extends NewMessage {
+  readonly id: string;
+  /** What peers get. It is a view of a frame or of the node's history, and keeps that in memory: do not keep an entry for long. */
+  readonly bytes: Buffer;
   readonly logId: LogId;
   /** 1, 2, 3 … in the log, over all channels of the slot. The order of a channel, over all logs, is by time. */
   readonly s: number;
-  readonly channel: string;
-  readonly id: string;
-  /** The sender, as in `NewMessage`. */
-  readonly user: string;
-  /** '' and 0 if the publisher does not number its messages. */
-  readonly publisher: string;
-  readonly seq: number;
   /** Milliseconds since 1970 by the clock of the cluster. Nodes order messages by a finer time, the stamp (entry-bytes.ts). */
   readonly time: number;
-  readonly data: Data;
   /** The part of this entry's position that names the channel's other logs: `~<log>.<s>…`, or '' if there are none. */
   readonly others: string;
-  /** With `ephemeral` the message is in no log, so `logId`, `s` and `others` are those of the position that its readers have. */
-  readonly kind?: MessageKind;
 }
 
-/** A message that is not stored, only sent to connected readers. */
-export type EphemeralMessage = Pick<Entry, 'channel' | 'id' | 'user' | 'time' | 'data'>;
-
 /** The ephemeral message for readers whose position is `at`. It has the same position, so resuming after it misses nothing. */
-export function ephemeralEntry({ channel, id, user, time, data }: EphemeralMessage, at: Position): Entry {
+export function ephemeralEntry(message: Entry, at: Position): Entry {
   const [first = ['' as LogId, 0] as const, ...otherLogs] = at;
   // `others` begins with `~`, a position with `1~`
   const others = otherLogs.length === 0 ? '' : `~${formatPosition(new Map(otherLogs)).slice(2)}`;
-  return {
-    logId: first[0],
-    s: first[1],
-    channel,
-    id,
-    user,
-    publisher: '',
-    seq: 0,
-    time,
-    data,
-    others,
-    kind: 'ephemeral',
-  };
+  return { ...message, logId: first[0], s: first[1], others };
 }
 
 /** False for deletions and deleted messages, which readers of history do not get. */
@@ -87,15 +70,10 @@ export function deletionsIn(entries: readonly Entry[]): { deleted?: ListedDeleti
  * looks like a deleted message, so that positions and numbers have no hole. An end still ends its channel.
  */
 export function withoutData(entry: Entry): Entry {
-  const { kind } = entry;
-  return { ...entry, data: 'null', kind: kind === 'end' || kind === 'failure' ? kind : 'erased' };
+  return { ...entry, data: 'null', kind: isEnd(entry.kind) ? entry.kind : 'erased' };
 }
 
-export function messageIdOf(m: {
-  readonly explicitId: string;
-  readonly publisher: string;
-  readonly seq: number;
-}): string {
+export function messageIdOf(m: Pick<NewMessage, 'explicitId' | 'publisher' | 'seq'>): string {
   return m.explicitId === '' ? `${m.publisher}.${m.seq}` : m.explicitId;
 }
 

@@ -29,6 +29,11 @@ const FIELDS: Readonly<Record<MessageKind, KindFields>> = {
   erased: { erased: true },
 };
 
+/** Whether a message of this kind is the last of its channel. */
+export function isEnd(kind: MessageKind | undefined): boolean {
+  return kind === 'end' || kind === 'failure';
+}
+
 /** Whether the app gets it as a message. An end without data only ends the channel, and `end: 'error'` becomes an error. */
 export function hasContent(message: KindFields & { readonly data: unknown }): boolean {
   const { data, end } = message;
@@ -52,8 +57,8 @@ export function kindOf({ keep, end }: { readonly keep?: unknown; readonly end?: 
   if (end !== undefined && typeof end !== 'boolean' && end !== 'error') {
     throw new HalodError('bad-request', 'end must be true, false or "error"');
   }
-  const isEnd = end !== undefined && end !== false;
-  if (keep === false && isEnd) throw new HalodError('bad-request', 'the end of a channel is always kept');
+  const endsChannel = end !== undefined && end !== false;
+  if (keep === false && endsChannel) throw new HalodError('bad-request', 'the end of a channel is always kept');
   if (keep === false) return 'ephemeral';
-  return isEnd ? (end === true ? 'end' : 'failure') : undefined;
+  return endsChannel ? (end === true ? 'end' : 'failure') : undefined;
 }

@@ -1,28 +1,40 @@
 /**
  * Messages between nodes that forward publishes, stream entries to readers, and spread load, with the numbers 40 to 79 (append
- * only, never reuse one; 40 to 42, 53 and 54 are no longer sent). In a frame each message is an array [number, …fields]. The
+ * only, never reuse one; those missing below were used by older releases). In a frame each message is an array [number, …fields]. The
  * decoder checks every field, because peers are trusted to be honest, but may have bugs.
  */
 
-import { isLogId, isPosition, isPublisher } from './bytes.js';
-import type { Data, GapReason } from './client.js';
-import { type Entry, ephemeralEntry, withoutData } from './entry.js';
+import { isPosition } from './bytes.js';
+import type { GapReason } from './client.js';
+import type { Entry } from './entry.js';
+import { readDelivered } from './entry-bytes.js';
 import { MalformedFrame } from './errors.js';
 import { fail, list, text, uint } from './fields.js';
-import type { LogId } from './ids.js';
-import { isDataText } from './json-check.js';
+import type { NodeId } from './ids.js';
 import { LIMITS } from './limits.js';
 import { type LoadReport, packReport, unpackReport } from './load-report.js';
-import { MESSAGE_KINDS } from './message-kind.js';
-import { EMPTY_POSITION } from './position.js';
 
 /** Numbers from here on belong to this family. */
 export const ROUTING_FROM = 40;
 
+/** A publish on its way to the owner of its channel. */
+export interface Forward {
+  readonly type: 'forward';
+  /** The sender's number for the publish, which the answer repeats; 0 for an ephemeral message, which gets no answer. */
+  readonly req: number;
+  /** Number of nodes that have forwarded it, including the sender. */
+  readonly hops: number;
+  /** The time since the first attempt to publish it. */
+  readonly ageMs: number;
+  /** For an ephemeral message that only the readers on this node get, whichever node owns the channel. */
+  readonly toNode: NodeId | null;
+  /** The entry, without a place. */
+  readonly bytes: Buffer;
+}
+
 export type RoutingMessage =
-  /** Publishes forwarded to the owner, see forwards.ts. */
-  | { type: 'forwards'; bytes: Uint8Array }
-  /** The answers to them. */
+  | Forward
+  /** The answers to forwarded publishes, see answers.ts. */
   | { type: 'answers'; bytes: Uint8Array }
   /** The sender has readers of the channel and asks for its entries after a position or `now`. `streamId` is new. */
   | { type: 'interest'; channel: string; streamId: number; after: string }
@@ -69,7 +81,6 @@ export type RoutingMessage =
 
 export type EncodedMessage = readonly unknown[];
 
-const EPHEMERAL_FIELDS = 4;
 const REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
 
 export function encodeRouting(m: RoutingMessage): EncodedMessage {
@@ -83,7 +94,7 @@ export function encodeRouting(m: RoutingMessage): EncodedMessage {
     case 'feed-start':
       return [46, m.channel, m.streamId, m.position, m.recovered, ...(m.hasEnded ? [true] : [])];
     case 'feed-entries':
-      return [47, m.channel, m.streamId, m.at, m.entries.map(packEntry)];
+      return [58, m.channel, m.streamId, m.at, packEntries(m.entries)];
     case 'feed-gap':
       return [48, m.channel, m.streamId, m.reason, m.position];
     case 'feed-position':
@@ -94,18 +105,18 @@ export function encodeRouting(m: RoutingMessage): EncodedMessage {
       return [51, m.req, m.channel, m.after, m.limit, ...(m.waitedMs === undefined ? [] : [m.waitedMs])];
     case 'read-answer':
       return [
-        52,
+        59,
         m.req,
         m.channel,
         m.owner,
         m.gap && [m.gap.reason, m.gap.position],
-        m.entries.map(packEntry),
+        packEntries(m.entries),
         m.position,
         m.complete,
         m.isSearching,
       ];
-    case 'forwards':
-      return [55, m.bytes];
+    case 'forward':
+      return [57, m.req, m.hops, m.ageMs, m.toNode, m.bytes];
     case 'answers':
       return [56, m.bytes];
     case 'move-ask':
@@ -148,14 +159,14 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         recovered: bool(e[4]),
         ...(e[5] === true ? { hasEnded: true } : {}),
       };
-    case 47: {
+    case 58: {
       const channel = text(e[1], LIMITS.channelBytesMax);
       return {
         type: 'feed-entries',
         channel,
         streamId: uint(e[2]),
         at: uint(e[3]),
-        entries: list(e[4]).map((x) => unpackEntry(list(x), channel)),
+        entries: unpackEntries(e[4], channel),
       };
     }
     case 48:
@@ -184,7 +195,7 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         limit: uint(e[4]),
         ...(e.length > 5 ? { waitedMs: uint(e[5]) } : {}),
       };
-    case 52: {
+    case 59: {
       const channel = text(e[2], LIMITS.channelBytesMax);
       return {
         type: 'read-answer',
@@ -192,14 +203,16 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         channel,
         owner: bool(e[3]),
         gap: e[4] === null ? null : { reason: oneOf(REASONS, list(e[4])[0]), position: position(list(e[4])[1]) },
-        entries: list(e[5]).map((x) => unpackEntry(list(x), channel)),
+        entries: unpackEntries(e[5], channel),
         position: position(e[6]),
         complete: bool(e[7]),
         isSearching: bool(e[8]),
       };
     }
-    case 55:
-      return { type: 'forwards', bytes: bytes(e[1]) };
+    case 57: {
+      const toNode = e[4] === null ? null : (text(e[4], LIMITS.publisherBytesMax) as NodeId);
+      return { type: 'forward', req: uint(e[1]), hops: uint(e[2]), ageMs: uint(e[3]), toNode, bytes: bytes(e[5]) };
+    }
     case 56:
       return { type: 'answers', bytes: bytes(e[1]) };
     case 60:
@@ -217,43 +230,19 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
   }
 }
 
-/**
- * Leaves out the channel, which `feed-entries` and `read-answer` name once. An ephemeral entry is in no log, so it has no
- * position until the receiver's feed adds that of its readers.
- */
-function packEntry(e: Entry): unknown[] {
-  if (e.kind === 'ephemeral') return [e.user, e.id, e.time, e.data];
-  const entry = [e.logId, e.s, e.user, e.id, e.publisher, e.seq, e.time, e.data, e.others];
-  if (e.kind !== undefined) entry.push(MESSAGE_KINDS.indexOf(e.kind) + 1);
-  return entry;
+/** Each entry is its bytes and then `others`, which belongs to the position of the reader that gets it. */
+function packEntries(entries: readonly Entry[]): unknown[] {
+  const packed: unknown[] = [];
+  for (const entry of entries) packed.push(entry.bytes, entry.others);
+  return packed;
 }
 
-/** Invalid data costs its entry and not the link, because older nodes have accepted some. */
-function unpackEntry(fields: readonly unknown[], channel: string): Entry {
-  const entry = entryOf(fields, channel);
-  return typeof entry.data !== 'string' || isDataText(entry.data) ? entry : withoutData(entry);
-}
-
-function entryOf(fields: readonly unknown[], channel: string): Entry {
-  if (fields.length === EPHEMERAL_FIELDS) {
-    const [user, id] = [text(fields[0], LIMITS.userBytesMax), text(fields[1], LIMITS.messageIdBytesMax)];
-    return ephemeralEntry({ channel, user, id, time: uint(fields[2]), data: data(fields[3]) }, EMPTY_POSITION);
-  }
-  const kind =
-    fields[9] === undefined ? {} : { kind: MESSAGE_KINDS[uint(fields[9]) - 1] ?? fail('not a kind of message') };
-  return {
-    logId: logId(fields[0]),
-    s: uint(fields[1]),
-    user: text(fields[2], LIMITS.userBytesMax),
-    channel,
-    id: text(fields[3], LIMITS.messageIdBytesMax),
-    publisher: publisher(fields[4]),
-    seq: uint(fields[5]),
-    time: uint(fields[6]),
-    data: data(fields[7]),
-    others: position(fields[8]),
-    ...kind,
-  };
+function unpackEntries(value: unknown, channel: string): Entry[] {
+  const packed = list(value);
+  const entries: Entry[] = [];
+  for (let i = 0; i < packed.length; i += 2)
+    entries.push(readDelivered(bytes(packed[i]), channel, position(packed[i + 1])));
+  return entries;
 }
 
 function bool(value: unknown): boolean {
@@ -267,26 +256,9 @@ function position(value: unknown): string {
   return position === '' || isPosition(position) ? position : fail('not a position');
 }
 
-function logId(value: unknown): LogId {
-  if (typeof value !== 'string' || !isLogId(value)) fail('not a log');
-  return value as LogId;
-}
-
-function publisher(value: unknown): string {
-  const name = text(value, LIMITS.publisherBytesMax);
-  return name === '' || isPublisher(name) ? name : fail('not a publisher');
-}
-
-function bytes(value: unknown): Uint8Array {
+function bytes(value: unknown): Buffer {
   if (!(value instanceof Uint8Array)) fail('not bytes');
-  return value;
-}
-
-function data(value: unknown): Data {
-  if (typeof value === 'string') return value;
-  // copied, so that a message in history does not keep a whole frame in memory
-  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
-  return fail('data is neither text nor bytes');
+  return Buffer.isBuffer(value) ? value : Buffer.from(value.buffer, value.byteOffset, value.length);
 }
 
 function oneOf<T extends string>(values: readonly T[], value: unknown): T {

@@ -2,6 +2,7 @@ import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Deque } from '../../lib/core/memory/deque.js';
+import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { withEdit } from '../sim/edited.js';
 
@@ -17,7 +18,12 @@ test('a node with too many channels forgets those with the oldest messages', asy
   for (let i = 1; i <= 100; i++) {
     const name = `room:${i}`;
     const channel = store.addChannel(name, slot, i);
-    store.append(log, channel, { channel: name, user: '', publisher: '', explicitId: `${i}`, seq: 0, data: '1' }, i);
+    store.append(
+      log,
+      channel,
+      bytesOf({ channel: name, user: '', publisher: '', explicitId: `${i}`, seq: 0, data: '1' }),
+      i,
+    );
     channel.setDelivered(channel.partOf(log), i);
   }
   // `withEdit` runs a temporary copy of the code, in which the limit is only 80 channels

@@ -1,9 +1,11 @@
 /** The journal is rewritten from time to time, while new messages arrive. */
+
 import test from 'ava';
 import { Channels } from '../../lib/core/channel/channels.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { Slices } from '../../lib/core/slices.js';
 import { buildTable } from '../../lib/core/table/table.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { SeededRandom } from '../sim/world-random.js';
 
@@ -58,8 +60,9 @@ test('messages that arrived while the journal was rewritten are restored, and no
     const done = ({ ok }: { readonly ok: boolean }): void => {
       if (ok) acknowledged++;
     };
-    const from = { user: '', explicitId: `id-${i}`, publisher: '', seq: 0, firstTriedAt: now };
-    channels.append({ ...from, channel: `room:${i % 20}`, data: JSON.stringify('.'.repeat(1_000)), done }, now);
+    const from = { user: '', explicitId: `id-${i}`, publisher: '', seq: 0 };
+    const entry = newEntry({ ...from, channel: `room:${i % 20}`, data: JSON.stringify('.'.repeat(1_000)) });
+    channels.append({ entry, firstTriedAt: now, done }, now);
     channels.flush(now);
   }
   t.true(rewrites() > 0);

@@ -1,4 +1,5 @@
 /** Entries from other nodes may arrive late and in any order. The channel must be the same afterwards. */
+
 import test from 'ava';
 import type { Channel } from '../../lib/core/channel/channel.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
@@ -6,7 +7,7 @@ import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Deque } from '../../lib/core/memory/deque.js';
 import { offsetOf } from '../../lib/core/memory/segments.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
-import { EntryReader } from '../../lib/wire/entry-bytes.js';
+import { bytesOf, EntryReader } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 
 /** For a message with a number `seq`. Its id is then `publisher.<seq>`. */
@@ -29,7 +30,7 @@ function entryIn(log: string, time: number, message: Partial<NewMessage>): { log
   const ownLog = store.addLog(log as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, new Deque());
   const channel = store.addChannel('room', slot, 0);
   const full = { channel: 'room', user: '', publisher: '', explicitId: `id-${log}`, seq: 0, data: '1', ...message };
-  store.append(ownLog, channel, full, 0);
+  store.append(ownLog, channel, bytesOf(full), 0);
   const address = channel.at(0)!;
   const { buffer } = store.entries.segmentOf(address)!;
   const at = offsetOf(address);

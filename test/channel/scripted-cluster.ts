@@ -2,6 +2,7 @@
  * Three nodes with one channel, driven by commands. Each command returns as text what the nodes send, deliver and answer. `n1`
  * owns the channel, `n2` holds the copy, and `n3` replaces either if it fails. Time passes only with the command `wait`.
  */
+
 import { Channels } from '../../lib/core/channel/channels.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import type { ChannelsPorts } from '../../lib/core/channel/ports.js';
@@ -10,7 +11,7 @@ import { LostLogs } from '../../lib/core/history/lost-logs.js';
 import { Slices } from '../../lib/core/slices.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { Table } from '../../lib/core/table/types.js';
-import { EntryReader } from '../../lib/wire/entry-bytes.js';
+import { EntryReader, newEntry } from '../../lib/wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../lib/wire/entry-head.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../lib/wire/position.js';
@@ -154,17 +155,8 @@ export class ScriptedCluster {
       this.#say(
         result.ok ? `${node} acknowledges ${data}: ${result.copies} copies` : `${node} refuses ${data}: ${result.code}`,
       );
-    const request = {
-      channel: CHANNEL,
-      user: '',
-      explicitId,
-      publisher,
-      seq,
-      data: `"${data}"`,
-      firstTriedAt: this.#now,
-      done,
-    };
-    this.#nodes.get(node)!.channels.append(request, this.#now);
+    const entry = newEntry({ channel: CHANNEL, user: '', explicitId, publisher, seq, data: `"${data}"` });
+    this.#nodes.get(node)!.channels.append({ entry, firstTriedAt: this.#now, done }, this.#now);
   }
 
   // nodes and links

@@ -2,7 +2,7 @@
 import test from 'ava';
 import { signedBytes } from '../../lib/core/membership/record.js';
 import { PeerOutbox } from '../../lib/core/peer-outbox.js';
-import { ForwardsWriter } from '../../lib/wire/forwards.js';
+import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
@@ -72,10 +72,12 @@ for (const [what, data] of [
     const cluster = new TestCluster();
     cluster.startAll(3);
     cluster.refusals = [];
-    const writer = new ForwardsWriter(4_096);
-    writer.add({ hops: 0, channel: 'room', user: '', explicitId: 'planted', publisher: '', seq: 0, data }, 1, 0);
-    const bytes = writer.slice(0, writer.length);
-    sendToAll(cluster, cluster.nodes[2]!, encodeRouting({ type: 'forwards', bytes }));
+    const bytes = bytesOf({ channel: 'room', user: '', explicitId: 'planted', publisher: '', seq: 0, data });
+    sendToAll(
+      cluster,
+      cluster.nodes[2]!,
+      encodeRouting({ type: 'forward', req: 1, hops: 1, ageMs: 0, toNode: null, bytes }),
+    );
     cluster.run(1_000);
     t.deepEqual(cluster.refusals, []);
     const stored = cluster.nodes.flatMap(({ core }) => [...new Inspection(core.channels).entries()]);

@@ -1,4 +1,5 @@
 /** The stream of a channel's new messages, from its owner to the readers on all nodes. */
+
 import test from 'ava';
 import { FEED_TIMES, Feeds } from '../../lib/core/feed/feeds.js';
 import { LEASE, PeerReaders } from '../../lib/core/feed/peer-readers.js';
@@ -8,6 +9,7 @@ import type { ReadResult } from '../../lib/core/history/local-reads.js';
 import { RemoteReads } from '../../lib/core/history/remote-reads.js';
 import type { Entry, Gap } from '../../lib/core/types.js';
 import { positionAfter } from '../../lib/wire/entry.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { newLogName } from '../../lib/wire/log-name.js';
@@ -20,6 +22,9 @@ const PEER = 'peer' as NodeId;
 /** Two logs of the channel. In a position such as `1~AAAAAAAA.7`, the 1 is the format, and the reader has log A up to entry 7. */
 const A = 'AAAAAAAA' as LogId;
 const B = 'BBBBBBBB' as LogId;
+
+const MESSAGE = { channel: 'c', user: '', publisher: '', seq: 0, data: '1' };
+const typing = newEntry({ ...MESSAGE, explicitId: 'typing', kind: 'ephemeral' });
 
 class TestReader extends FeedReader {
   readonly got: string[] = [];
@@ -43,7 +48,7 @@ class TestReader extends FeedReader {
 
 /** Entry number `s` of a log. `others` is the part of its position about other logs, such as `~BBBBBBBB.2`. */
 function entry(logId: LogId, s: number, others = ''): Entry {
-  return { logId, s, channel: 'c', id: `${logId[0]}${s}`, user: '', publisher: '', seq: 0, time: 0, data: '1', others };
+  return { ...newEntry({ ...MESSAGE, explicitId: `${logId[0]}${s}` }), logId, s, others };
 }
 
 /** The feeds of one node. Its only channel has the messages in `stored`, and `owner` says which node owns it. */
@@ -316,7 +321,7 @@ test('many entries at once go to a peer in messages that fit a frame', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 1, after: 'now' }, 0);
   const data = 'x'.repeat(LIMITS.dataBytesMax);
-  const entries = Array.from({ length: 100 }, (_, i) => ({ ...entry(A, i + 1), data }));
+  const entries = Array.from({ length: 100 }, (_, i) => ({ ...entry(A, i + 1), data, bytes: Buffer.from(data) }));
   harness.commit(...entries);
   harness.peers.flush();
   const sent = harness.sent.flatMap(({ message }) => (message.type === 'feed-entries' ? [message] : []));
@@ -333,7 +338,6 @@ test('an ephemeral message reaches live readers in order, and does not change th
   const harness = new FeedHarness();
   const live = new TestReader('c', 'now');
   harness.feeds.attach(live, 0);
-  const typing = { channel: 'c', id: 'typing', user: 'alice', time: 0, data: '1' };
   harness.feeds.onEphemeral(typing);
   harness.commit(entry(A, 1), entry(B, 1, '~AAAAAAAA.1'));
   harness.feeds.onEphemeral(typing);
@@ -350,7 +354,7 @@ test('a reader that is ahead of the others keeps its position when it gets an ep
   const harness = new FeedHarness();
   const ahead = new TestReader('c', parsePosition('1~AAAAAAAA.7'));
   harness.feeds.attach(ahead, 0);
-  harness.feeds.onEphemeral({ channel: 'c', id: 'typing', user: '', time: 0, data: '1' });
+  harness.feeds.onEphemeral(typing);
   t.is(ahead.got.at(-1), 'typing at 1~AAAAAAAA.7');
 });
 

@@ -1,16 +1,13 @@
 /** How a node forwards a publish to the owner of its channel, and returns the answer. */
 import test from 'ava';
 import { PublishRouter, ROUTING_LIMITS } from '../../lib/core/routing/publish-router.js';
-import { type AppendRequest, type AppendResult, messageIdOf } from '../../lib/core/types.js';
-import {
-  AnswersReader,
-  AnswersWriter,
-  type ForwardedPublish,
-  ForwardsReader,
-  ForwardsWriter,
-} from '../../lib/wire/forwards.js';
+import type { AppendResult, EntryRequest } from '../../lib/core/types.js';
+import { AnswersReader, AnswersWriter } from '../../lib/wire/answers.js';
+import type { NewMessage } from '../../lib/wire/entry.js';
+import { bytesOf, readForwarded } from '../../lib/wire/entry-bytes.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
+import type { Forward } from '../../lib/wire/routing.js';
 
 const ME = 'me' as NodeId;
 const B = 'b' as NodeId;
@@ -36,21 +33,16 @@ class RouterHarness {
   /** This node holds the entries of the log AAAAAAAA up to here. */
   heldUpTo = 0;
   hasJustWoken = false;
-  readonly appended: AppendRequest[] = [];
+  readonly appended: EntryRequest[] = [];
   readonly toAllReaders: string[] = [];
   readonly toReadersHere: string[] = [];
   readonly router = new PublishRouter({
     self: ME,
-    forward: (to, publish, req, ageMs) => {
-      const m = new ForwardsReader(encodeForward(publish, req, ageMs));
+    send: (to, { req, hops, bytes }) => void this.forwarded.push({ to, req, hops, id: readForwarded(bytes)!.id }),
+    answer: (to, req, result, isDelegated) => {
+      const m = new AnswersReader(encodeAnswer(req, result, isDelegated));
       m.next();
-      this.forwarded.push({ to, req, hops: m.hops, id: messageIdOf(m) });
-    },
-    answer: (to, req, id, result, isDelegated) => {
-      const m = new AnswersReader(encodeAnswer(req, id, result, isDelegated));
-      m.next();
-      const read = m.resultFor({ explicitId: id, publisher: '', seq: 0 });
-      this.answered.push({ to, req: m.req, result: read, isDelegated: m.isDelegated });
+      this.answered.push({ to, req: m.req, result: m.resultFor('x'), isDelegated: m.isDelegated });
     },
     isStored: (_slot, logId, s) => logId === 'AAAAAAAA' && s <= this.heldUpTo,
     slotOf: () => 0,
@@ -83,20 +75,19 @@ class RouterHarness {
 
   /** Gives the router a node's answer to the first publish that it forwarded. */
   answer(from: NodeId, result: AppendResult, isDelegated = false): void {
-    this.router.onAnswers(from, encodeAnswer(this.forwarded[0]!.req, 'x', result, isDelegated));
+    this.router.onAnswers(from, encodeAnswer(this.forwarded[0]!.req, result, isDelegated));
   }
 }
 
-/** Encodes a frame whose `hops` is one more than that of `publish`. */
-function encodeForward(publish: ForwardedPublish, req: number, ageMs: number): Uint8Array {
-  const writer = new ForwardsWriter(1_024);
-  writer.add(publish, req, ageMs);
-  return writer.slice(0, writer.length);
+/** What a node sends that got the publish after this many `hops`. */
+function forwardOf(publish: NewMessage & { hops: number; toNode?: NodeId }, req: number): Forward {
+  const { hops, toNode = null } = publish;
+  return { type: 'forward', req, hops: hops + 1, ageMs: 0, toNode, bytes: bytesOf(publish) };
 }
 
-function encodeAnswer(req: number, id: string, result: AppendResult, isDelegated: boolean): Uint8Array {
+function encodeAnswer(req: number, result: AppendResult, isDelegated: boolean): Uint8Array {
   const writer = new AnswersWriter(1_024);
-  writer.add(req, id, result, isDelegated);
+  writer.add(req, result, isDelegated);
   return writer.slice(0, writer.length);
 }
 
@@ -125,7 +116,7 @@ test('a node that wakes from a pause neither stores nor passes on what was forwa
   const publish = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1', hops: 0 };
   for (const owner of [ME, B]) {
     harness.owner = owner;
-    harness.router.onForwards(C, encodeForward(publish, 1, 0), 0);
+    harness.router.onForward(C, forwardOf(publish, 1), 0);
   }
   t.deepEqual([harness.appended, harness.forwarded], [[], []]);
   t.deepEqual(
@@ -163,12 +154,12 @@ test('publishes to one channel reach its new owner in the order in which they ar
   harness.router.onTable(2);
   harness.publish('third', 2);
   const [, ...sentToOldOwner] = harness.forwarded;
-  for (const { req, id } of sentToOldOwner) harness.router.onAnswers(B, encodeAnswer(req, id, MOVED, false));
+  for (const { req } of sentToOldOwner) harness.router.onAnswers(B, encodeAnswer(req, MOVED, false));
   const sent = () => harness.forwarded.filter(({ to }) => to === C).map(({ id }) => id);
   harness.router.onTable(3);
   harness.router.tick(3);
   t.deepEqual(sent(), ['first'], 'the others wait for its answer');
-  harness.router.onAnswers(C, encodeAnswer(harness.forwarded.at(-1)!.req, 'first', OK, false));
+  harness.router.onAnswers(C, encodeAnswer(harness.forwarded.at(-1)!.req, OK, false));
   harness.router.tick(3);
   t.deepEqual(sent(), ['first', 'second', 'third']);
 });
@@ -199,10 +190,10 @@ test('a publish is forwarded a second time only if the first node has no link to
   t.is(harness.forwarded[0]!.hops, ROUTING_LIMITS.hopsMax, 'the owner must not forward it');
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
   // B has no link to C
-  harness.router.onForwards(B, encodeForward(publish, 9, 0), 0);
+  harness.router.onForward(B, forwardOf(publish, 9), 0);
   t.is(harness.forwarded[1]!.hops, ROUTING_LIMITS.hopsMax);
   // B takes this node for the owner, and an owner must not forward
-  harness.router.onForwards(B, encodeForward({ ...publish, hops: 1 }, 10, 0), 0);
+  harness.router.onForward(B, forwardOf({ ...publish, hops: 1 }, 10), 0);
   const result = { ok: false, code: 'moved', message: 'the slot is moving to another node' } as const;
   t.deepEqual(harness.answered, [{ to: B, req: 10, result, isDelegated: false }]);
 });
@@ -228,9 +219,9 @@ test('a restarted node gets no answers to publishes of its previous process, bec
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 1, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForwards(B, encodeForward(publish, 7, 0), 0);
+  harness.router.onForward(B, forwardOf(publish, 7), 0);
   harness.router.onPeerReset(B);
-  harness.router.onForwards(B, encodeForward({ ...publish, explicitId: 'y' }, 7, 0), 0);
+  harness.router.onForward(B, forwardOf({ ...publish, explicitId: 'y' }, 7), 0);
   harness.appended[0]!.done(OK);
   t.deepEqual(harness.answered, []);
   harness.appended[1]!.done({ ...OK, id: 'y' });
@@ -259,7 +250,7 @@ test('after a delegated answer, the owner repeats a success only if the other no
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForwards(B, encodeForward(publish, 7, 0), 0);
+  harness.router.onForward(B, forwardOf(publish, 7), 0);
   const [request] = harness.appended;
   t.is(request!.ackDelegate!.node, B);
   request!.ackDelegate!.delegate(STORED);
@@ -273,7 +264,7 @@ test('a failure is reported to the publisher even if the answer was delegated', 
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForwards(B, encodeForward(publish, 7, 0), 0);
+  harness.router.onForward(B, forwardOf(publish, 7), 0);
   harness.appended[0]!.ackDelegate!.delegate(STORED);
   harness.appended[0]!.done(MOVED);
   t.deepEqual(harness.answered[1], { to: B, req: 7, result: MOVED, isDelegated: false });
@@ -322,9 +313,16 @@ test('an ephemeral message for the readers on one node goes directly there, whic
   harness.publish('there', 0, 'ephemeral', C);
   t.like(harness.forwarded[0], { to: C, id: 'there' });
   harness.publish('here', 0, 'ephemeral', ME);
-  // in an ephemeral message, `publisher` is the node whose readers get it
-  const message = { channel: 'room', user: '', explicitId: 'from c', publisher: ME, seq: 1, data: '1' } as const;
-  harness.router.onForwards(C, encodeForward({ ...message, hops: 0, kind: 'ephemeral' }, 1, 0), 0);
+  const message = {
+    channel: 'room',
+    user: '',
+    explicitId: 'from c',
+    toNode: ME,
+    publisher: '',
+    seq: 0,
+    data: '1',
+  } as const;
+  harness.router.onForward(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
   t.deepEqual(harness.toReadersHere, ['here', 'from c']);
   t.deepEqual(harness.toAllReaders, []);
 });
@@ -332,8 +330,8 @@ test('an ephemeral message for the readers on one node goes directly there, whic
 test('an ephemeral message is forwarded at most twice', (t) => {
   const harness = new RouterHarness();
   const message = { channel: 'room', user: '', explicitId: 'typing', publisher: '', seq: 0, data: '1' } as const;
-  harness.router.onForwards(C, encodeForward({ ...message, hops: 0, kind: 'ephemeral' }, 1, 0), 0);
-  harness.router.onForwards(C, encodeForward({ ...message, hops: 1, kind: 'ephemeral' }, 2, 0), 0);
+  harness.router.onForward(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
+  harness.router.onForward(C, forwardOf({ ...message, hops: 1, kind: 'ephemeral' }, 2), 0);
   t.deepEqual(
     harness.forwarded.map(({ to, hops }) => ({ to, hops })),
     [{ to: B, hops: 2 }],
@@ -367,7 +365,7 @@ test('a publish over a new link to the owner does not overtake one that another 
   harness.publish('third');
   const sent = () => harness.forwarded.map(({ to, id }) => `${id} to ${to}`);
   t.deepEqual(sent(), ['first to b', 'second to c']);
-  harness.router.onAnswers(C, encodeAnswer(harness.forwarded[1]!.req, 'second', OK, false));
+  harness.router.onAnswers(C, encodeAnswer(harness.forwarded[1]!.req, OK, false));
   harness.router.tick(0);
   t.deepEqual(sent(), ['first to b', 'second to c', 'third to b']);
 });
@@ -378,7 +376,7 @@ test('a publish that an earlier attempt may have stored is sent again if the own
   const stored = harness.publish('stored');
   harness.router.onPeerReset(B);
   for (const now of [0, retryMs]) harness.router.tick(now);
-  harness.router.onAnswers(B, encodeAnswer(harness.forwarded[1]!.req, 'stored', overloaded, false));
+  harness.router.onAnswers(B, encodeAnswer(harness.forwarded[1]!.req, overloaded, false));
   t.deepEqual(stored.results, []);
   for (const now of [2 * retryMs, 3 * retryMs]) harness.router.tick(now);
   t.is(harness.forwarded.length, 3);

@@ -52,6 +52,8 @@ const entry = (fields: Partial<Entry> = {}): Entry => ({
   user: '',
   channel: 'room "1"',
   id: 'id-1',
+  explicitId: 'id-1',
+  bytes: Buffer.alloc(0),
   publisher: '',
   seq: 0,
   time: 1_700_000_000_000,
@@ -316,4 +318,10 @@ test('a MessagePack reader in JavaScript gets numbers up to 2⁵³ as numbers, a
   const messages = [{ id: 'b', channel: 'c', position: '1~', time: 1_797_510_000_000, data: Number.MAX_SAFE_INTEGER }];
   const page = { type: 'history', ref: 1, messages, position: '1~', gap: false, deleted } as const;
   t.deepEqual(unpack(serverMsgpack(page)), page);
+});
+
+test('readers get tagged fields in JSON and in MessagePack', (t) => {
+  const fields = { key: 'a "key"', replaces: 'é' };
+  t.like(JSON.parse(entryJson(entry(fields))), fields);
+  t.like(readServerMsgpack(entryMsgpack(entry(fields)))[0], fields);
 });

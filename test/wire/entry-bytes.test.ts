@@ -1,6 +1,14 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { EntryReader, roomFor, writeEntry } from '../../lib/wire/entry-bytes.js';
+import {
+  bytesOf,
+  EntryReader,
+  NO_PLACE,
+  placeEntry,
+  readDelivered,
+  readForwarded,
+  roomFor,
+} from '../../lib/wire/entry-bytes.js';
 import { lengthAt } from '../../lib/wire/entry-head.js';
 import type { LogId } from '../../lib/wire/ids.js';
 
@@ -8,6 +16,8 @@ const anyName = fc
   .string({ minLength: 1, maxLength: 60, unit: 'grapheme' })
   .filter((text) => Buffer.byteLength(text) <= 255);
 const withId = fc.record({
+  key: fc.option(anyName, { nil: undefined }),
+  replaces: fc.option(anyName, { nil: undefined }),
   channel: anyName,
   user: fc.oneof(fc.constant(''), anyName),
   explicitId: anyName,
@@ -19,6 +29,8 @@ const withId = fc.record({
   ),
 });
 const numbered = fc.record({
+  key: fc.option(anyName, { nil: undefined }),
+  replaces: fc.constant(undefined),
   channel: anyName,
   user: fc.oneof(fc.constant(''), anyName),
   explicitId: fc.constant(''),
@@ -42,12 +54,14 @@ test('an entry is read as written, and takes no more space than reserved', (t) =
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
       // as if another entry came first
       const start = 8;
-      const buffer = Buffer.alloc(start + roomFor(message));
-      const end = writeEntry(buffer, start, message, place);
+      const buffer = Buffer.alloc(start + roomFor(bytesOf(message)));
+      const end = placeEntry(buffer, start, bytesOf(message), place);
       const entry = new EntryReader().readChecked(buffer, start, end);
       const { channel, user, explicitId, publisher, seq, data, kind, s, slot, log, stamp, previous, isFirst } = entry;
       t.true(end <= buffer.length && lengthAt(buffer, start) === end - start);
       const read = {
+        key: entry.tagged?.key,
+        replaces: entry.tagged?.replaces,
         channel,
         user,
         explicitId,
@@ -66,8 +80,8 @@ test('an entry is read as written, and takes no more space than reserved', (t) =
 test('an erased entry keeps its channel, `seq` and length, but no data', (t) => {
   fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
-      const buffer = Buffer.alloc(roomFor(message));
-      const end = writeEntry(buffer, 0, message, place);
+      const buffer = Buffer.alloc(roomFor(bytesOf(message)));
+      const end = placeEntry(buffer, 0, bytesOf(message), place);
       new EntryReader().read(buffer, 0).erase();
       const { isErased, length, channel, seq, data } = new EntryReader().readChecked(buffer, 0, end);
       t.deepEqual([isErased, length, channel, seq, data], [true, end, message.channel, message.seq, 'null']);
@@ -81,8 +95,8 @@ test('an entry with one changed byte is refused as malformed, or read as a diffe
   let refused = 0;
   fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, fc.nat(), fc.nat(255), (message, place, index, value) => {
-      const buffer = Buffer.alloc(roomFor(message));
-      const end = writeEntry(buffer, 0, message, place);
+      const buffer = Buffer.alloc(roomFor(bytesOf(message)));
+      const end = placeEntry(buffer, 0, bytesOf(message), place);
       buffer[index % end] = value;
       try {
         const entry = new EntryReader().readChecked(buffer, 0, end);
@@ -95,4 +109,35 @@ test('an entry with one changed byte is refused as malformed, or read as a diffe
     { numRuns: 2_000, seed: 1 },
   );
   t.true(refused > 50);
+});
+
+const MESSAGE = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
+const PLACE = { ...NO_PLACE, s: 1_000, previous: 1 };
+
+test('tagged fields follow the kind, and an unknown tag is skipped', (t) => {
+  const bytes = bytesOf({ ...MESSAGE, key: 'k', replaces: 'é' });
+  t.is(bytes.toString('hex', bytes.length - 9), '8081016b0202c3a931');
+  bytes[bytes.length - 8] = 0xff;
+  t.like(readForwarded(bytes), { key: undefined, replaces: 'é', kind: undefined, data: '1' });
+});
+
+test('a peer must not forward an entry that has a place, or names that no node accepts', (t) => {
+  for (const bytes of [
+    bytesOf(MESSAGE, PLACE),
+    bytesOf(MESSAGE, { ...NO_PLACE, isFirst: true }),
+    bytesOf({ ...MESSAGE, kind: 'erased' }),
+    bytesOf({ ...MESSAGE, user: 'u'.repeat(201) }),
+    bytesOf({ ...MESSAGE, explicitId: 'i'.repeat(129) }),
+    bytesOf({ ...MESSAGE, publisher: 'a"b', seq: 1 }),
+    bytesOf(MESSAGE).subarray(0, -1),
+    Buffer.concat([bytesOf(MESSAGE), Buffer.alloc(1)]),
+  ]) {
+    t.throws(() => readForwarded(bytes), { message: /^malformed/ });
+  }
+});
+
+test('an entry for readers must be of their channel, and of a log whose name needs no escapes', (t) => {
+  t.like(readDelivered(bytesOf(MESSAGE, PLACE), 'room', ''), { id: 'x', s: 1_000 });
+  t.throws(() => readDelivered(bytesOf(MESSAGE, PLACE), 'other', ''), { message: /^malformed/ });
+  t.throws(() => readDelivered(bytesOf(MESSAGE, { ...PLACE, log: 'a"b"c"d"' as LogId }), 'room', ''));
 });

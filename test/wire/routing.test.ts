@@ -1,26 +1,22 @@
 import test from 'ava';
 import { Packr } from 'msgpackr';
-import { ephemeralEntry } from '../../lib/wire/entry.js';
-import type { LogId } from '../../lib/wire/ids.js';
+import type { Entry, NewMessage } from '../../lib/wire/entry.js';
+import { bytesOf, NO_PLACE, readDelivered } from '../../lib/wire/entry-bytes.js';
+import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
-import { EMPTY_POSITION } from '../../lib/wire/position.js';
 import { decodeRouting, encodeRouting, type RoutingMessage } from '../../lib/wire/routing.js';
 
 const packr = new Packr({ useRecords: false });
-const entry = {
-  logId: 'AbCdEf01' as LogId,
-  s: 300,
-  user: '',
-  channel: 'room:1',
-  id: 'p.7',
-  publisher: 'publisher',
-  seq: 7,
-  time: 1_700_000_000_000,
-  data: '{"a":1}',
-  others: '',
-};
+const MESSAGE = { channel: 'room:1', user: '', explicitId: '', publisher: 'pub', seq: 7, data: '{"a":1}' };
+const PLACE = { ...NO_PLACE, log: 'AbCdEf01' as LogId, s: 300, stamp: 1_700_000_000_000_000 };
 
-const ephemeral = ephemeralEntry({ channel: 'room:1', id: 'x', user: 'bob', time: 7, data: '1' }, EMPTY_POSITION);
+function entryWith(fields: Partial<NewMessage>, place = PLACE): Entry {
+  return readDelivered(bytesOf({ ...MESSAGE, ...fields }, place), MESSAGE.channel, '');
+}
+
+const entry = entryWith({});
+const ephemeral = entryWith({ explicitId: 'x', publisher: '', kind: 'ephemeral' }, NO_PLACE);
+const hexOf = ({ bytes }: Entry): string => `c4${bytes.length.toString(16)}${bytes.toString('hex')}a0`;
 
 /** Messages of each type, and their encoding. Any format change fails here. */
 const GOLDEN: readonly [RoutingMessage, string][] = [
@@ -30,15 +26,15 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
   [{ type: 'feed-start', channel: 'c', streamId: 3, position: '1~', recovered: true }, '952ea16303a2317ec3'],
   [
     { type: 'feed-entries', channel: 'room:1', streamId: 3, at: 5, entries: [entry] },
-    '952fa6726f6f6d3a3103059199a84162436445663031cd012ca0a3702e37a97075626c697368657207cb4278bcfe56800000a77b2261223a317da0',
+    `953aa6726f6f6d3a31030592${hexOf(entry)}`,
   ],
   [
     { type: 'feed-start', channel: 'c', streamId: 3, position: '1~', recovered: true, hasEnded: true },
     '962ea16303a2317ec3c3',
   ],
   [
-    { type: 'feed-entries', channel: 'room:1', streamId: 3, at: 6, entries: [{ ...entry, kind: 'end' }, ephemeral] },
-    '952fa6726f6f6d3a310306929aa84162436445663031cd012ca0a3702e37a97075626c697368657207cb4278bcfe56800000a77b2261223a317da00294a3626f62a17807a131',
+    { type: 'feed-entries', channel: 'room:1', streamId: 3, at: 6, entries: [entryWith({ kind: 'end' }), ephemeral] },
+    `953aa6726f6f6d3a31030694${hexOf(entryWith({ kind: 'end' }))}${hexOf(ephemeral)}`,
   ],
   [{ type: 'feed-gap', channel: 'c', streamId: 3, reason: 'size', position: '1~' }, '9530a16303a473697a65a2317e'],
   [{ type: 'feed-position', channel: 'c', streamId: 3, position: '1~' }, '9431a16303a2317e'],
@@ -56,9 +52,12 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
       complete: true,
       isSearching: false,
     },
-    '993402a163c392a3616765a2317e90a2317ec3c2',
+    '993b02a163c392a3616765a2317e90a2317ec3c2',
   ],
-  [{ type: 'forwards', bytes: Buffer.from('ab', 'hex') }, '9237c401ab'],
+  [
+    { type: 'forward', req: 5, hops: 1, ageMs: 9, toNode: 'n' as NodeId, bytes: Buffer.from('ab', 'hex') },
+    '9639050109a16ec401ab',
+  ],
   [{ type: 'answers', bytes: Buffer.from('ab', 'hex') }, '9238c401ab'],
   [{ type: 'move-ask', waiting: 7 }, '923c07'],
   [{ type: 'move-grant', count: 7, spreadMs: 250 }, '933d07ccfa'],
@@ -92,13 +91,15 @@ test('a malformed message is refused as a whole', (t) => {
     [50, 'c'.repeat(LIMITS.channelBytesMax + 1), 1],
     [50, 'c', -1],
     [50, 'c', 1.5],
-    [55, 'text'],
+    [57, 1, 1, 0, null, 'text'],
     [45, [['c']]],
-    [47, 'c', 1, 0, [['short']]],
+    [58, 'c', 1, 0, [Buffer.alloc(3), '']],
+    [58, 'room:1', 1, 0, [entry.bytes]],
+    [58, 'room:1', 1, 0, [entry.bytes, '"']],
     [62, 7, 500],
     [62, 7, 500, 0, 0, 0, 1, 1e6],
     [48, 'c', 1, 'no-such-reason', '1~'],
-    [52, 1, 'c', 1, null, [], '1~', true, false],
+    [59, 1, 'c', 1, null, [], '1~', true, false],
     [54, 1, []],
     [62, '7'],
   ]) {
@@ -107,19 +108,8 @@ test('a malformed message is refused as a whole', (t) => {
 });
 
 test('binary data is copied, so that it does not keep the whole frame in memory', (t) => {
-  const entries = [{ ...entry, data: new Uint8Array(8) }];
+  const entries = [entryWith({ data: new Uint8Array(8) })];
   const frame = packr.pack(encodeRouting({ type: 'feed-entries', channel: 'room:1', streamId: 3, at: 5, entries }));
   const message = decodeRouting(packr.unpack(frame)) as Extract<RoutingMessage, { type: 'feed-entries' }>;
   t.is((message.entries[0]!.data as Uint8Array).buffer.byteLength, 8);
-});
-
-test('an entry with invalid data from an older node is read as an erased one, and an end stays an end', (t) => {
-  const entry = ['AAAAAAAA', 1, '', 'id', '', 0, 5, `${'['.repeat(33)}${']'.repeat(33)}`, ''];
-  t.like(decodeRouting([47, 'room', 1, 0, [entry, [...entry, 2], ['', 'id', 5, '{']]]), {
-    entries: [
-      { data: 'null', kind: 'erased', s: 1 },
-      { data: 'null', kind: 'end', s: 1 },
-      { data: 'null', kind: 'erased', s: 0 },
-    ],
-  });
 });

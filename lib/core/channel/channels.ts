@@ -6,7 +6,7 @@
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
 import type { Table } from '../table/types.js';
-import type { AppendRequest } from '../types.js';
+import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
 import { Delivery } from './delivery.js';
 import { Journal } from './journal.js';
@@ -150,7 +150,7 @@ export class Channels {
   // publishers and readers
 
   /** Publishes to a channel of this node. If another node owns the channel, the answer is `moved`. */
-  append(request: AppendRequest, now: number): void {
+  append(request: EntryRequest, now: number): void {
     this.#checkForPause(now);
     this.#owner.append(request, now);
   }

@@ -6,13 +6,14 @@ import { S_MAX, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { newLogName } from '../../wire/log-name.js';
+import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
 import { Deque } from '../memory/deque.js';
 import type { Random } from '../random.js';
 import {
-  type AppendRequest,
   type AppendResult,
-  messageIdOf,
+  type Entry,
+  type EntryRequest,
   OVERLOADED,
   refusal,
   SLOT_MOVED,
@@ -41,7 +42,7 @@ export class Owner {
   readonly #journal: Journal | null;
   readonly #random: Random;
   /** Publishes that wait until this node serves their slot. */
-  readonly #queues = new Map<Slot, AppendRequest[]>();
+  readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, random: Random) {
@@ -52,17 +53,17 @@ export class Owner {
     this.#random = random;
   }
 
-  append(request: AppendRequest, now: number): void {
-    const channel = this.#store.channel(request.channel);
+  append(request: EntryRequest, now: number): void {
+    const channel = this.#store.channel(request.entry.channel);
     // without a table this node owns no slot, so any number will do
-    const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.channel) ?? 0;
+    const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.entry.channel) ?? 0;
     const role = this.#copies.role(slot);
     if (role === ROLE.serving && !this.#isPaused) this.#accept(request, channel, slot, now);
     else if (role === ROLE.none) request.done(SLOT_MOVED);
     else this.#enqueue(request, slot);
   }
 
-  #enqueue(request: AppendRequest, slot: Slot): void {
+  #enqueue(request: EntryRequest, slot: Slot): void {
     const queue = this.#queues.get(slot) ?? [];
     if (queue.length >= LIMITS.slotQueueMax) return request.done(OVERLOADED);
     queue.push(request);
@@ -95,28 +96,33 @@ export class Owner {
     for (const slot of [...this.#queues.keys()]) this.retryQueued(slot, now);
   }
 
-  #accept(request: AppendRequest, channel: Channel | undefined, slot: number, now: number): void {
+  #accept(request: EntryRequest, channel: Channel | undefined, slot: number, now: number): void {
     if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
-    const { seq, user, publisher } = request;
+    const { seq, user, publisher, kind } = request.entry;
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
     if (channel !== undefined && this.#answerIfKnown(request, channel, producer, now)) return;
     // before the order, because each refusal leaves a hole in the publisher's numbers
-    if (channel?.hasEnded && request.kind !== 'deletion') return request.done(CHANNEL_ENDED);
+    if (channel?.hasEnded && kind !== 'deletion') return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, now) : null;
     if (refused !== null) return request.done(refused);
-    const endsChannel = request.kind !== undefined && request.kind !== 'deletion';
-    if (endsChannel && request.channel.startsWith('@')) return request.done(CANNOT_END);
+    if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
-    this.#appendToLog(request, channel ?? this.#store.addChannel(request.channel, this.#store.slot(slot), now), now);
+    this.#appendToLog(
+      request,
+      channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
+      now,
+    );
   }
 
-  #appendToLog(request: AppendRequest, channel: Channel, now: number): void {
+  #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
     const { slot } = channel;
     const log = slot.own !== null && mayAppend(slot.own) ? slot.own : this.#beginLog(slot, now);
-    const stamp = this.#store.append(log, channel, request, now, request.firstTriedAt);
-    this.#journal?.onAppended(log.recentAddress(log.end)!);
-    const publish = { request, channel, log, s: log.end, stamp, since: now, isAnswered: false };
+    const stamp = this.#store.append(log, channel, request.entry.bytes, now, request.firstTriedAt);
+    const address = log.recentAddress(log.end)!;
+    this.#journal?.onAppended(address);
+    const { bytes } = this.#store.entries.at(address);
+    const publish = { request, channel, log, s: log.end, stamp, bytes, since: now, isAnswered: false };
     this.#delivery.onAppended(publish);
     const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
     if (forwarder !== null && this.#mayDelegate(channel)) forwarder.delegate(publish);
@@ -142,9 +148,9 @@ export class Owner {
     return log;
   }
 
-  #refusalOfUnknownProducer({ seq, firstTriedAt }: AppendRequest, now: number): AppendResult | null {
+  #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, now: number): AppendResult | null {
     // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
-    if (seq > 1) return this.#copies.knowsEveryPublisher(now) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+    if (entry.seq > 1) return this.#copies.knowsEveryPublisher(now) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
     const { deduplicator, options } = this.#store;
     return firstTriedAt < Math.max(deduplicator.forgottenSeenAt, now - options.publisherTtlMs / 2)
@@ -153,44 +159,43 @@ export class Owner {
   }
 
   /** Answers a publish whose message the channel has or had. Returns false if it is to be stored. */
-  #answerIfKnown(request: AppendRequest, channel: Channel, producer: Producer | undefined, now: number): boolean {
+  #answerIfKnown(request: EntryRequest, channel: Channel, producer: Producer | undefined, now: number): boolean {
     const { entries, deduplicator } = this.#store;
-    const hasKnownNumber = producer !== undefined && request.seq <= producer.seq;
-    const hasKnownId = request.explicitId !== '' && deduplicator.hasId(channel, request);
+    const hasKnownNumber = producer !== undefined && request.entry.seq <= producer.seq;
+    const hasKnownId = request.entry.explicitId !== '' && deduplicator.hasId(channel, request.entry);
     if (!hasKnownNumber && !hasKnownId && channel.deletions.length === 0) return false;
-    const id = messageIdOf(request);
+    const { id } = request.entry;
     const deletion = channel.deletions.findLast((d) => d.id === id || d.id === null);
     // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
     const isRetry = deletion !== undefined && request.firstTriedAt + 1 < deletion.askedAt;
     if (!hasKnownNumber && !hasKnownId && !isRetry) return false;
-    const address = entries.find(channel, request, isRetry ? 0 : channel.clearedStamp);
-    const wasRemoved = hasKnownId || (hasKnownNumber && request.seq <= producer.removedSeq);
+    const address = entries.find(channel, request.entry, isRetry ? 0 : channel.clearedStamp);
+    const wasRemoved = hasKnownId || (hasKnownNumber && request.entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return false;
-    if (!isRetry && this.#isDeleted(request, channel, address)) request.done(MESSAGE_DELETED);
+    if (!isRetry && this.#isDeleted(request.entry, channel, address)) request.done(MESSAGE_DELETED);
     // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
-    else if (request.seq > 0 && !hasKnownNumber) return false;
+    else if (request.entry.seq > 0 && !hasKnownNumber) return false;
     else this.#answerDuplicate(request, channel, address, now);
     return true;
   }
 
   /** `address`: the entry of the message; undefined if retention has removed it. */
-  #isDeleted(request: AppendRequest, channel: Channel, address: number | undefined): boolean {
+  #isDeleted(entry: Entry, channel: Channel, address: number | undefined): boolean {
     if (address !== undefined) return this.#store.entries.at(address).isErased;
-    const id = messageIdOf(request);
-    const isNamed = channel.deletions.some((deletion) => deletion.id === id && deletion.stamp > channel.clearedStamp);
-    return isNamed || this.#store.deduplicator.wasDeleted(channel, request);
+    const isNamed = channel.deletions.some(({ id, stamp }) => id === entry.id && stamp > channel.clearedStamp);
+    return isNamed || this.#store.deduplicator.wasDeleted(channel, entry);
   }
 
-  #answerDuplicate(request: AppendRequest, channel: Channel, address: number | undefined, now: number): void {
+  #answerDuplicate(request: EntryRequest, channel: Channel, address: number | undefined, now: number): void {
     if (address === undefined) {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
-      request.done({ ok: true, id: messageIdOf(request), position, copies: this.#copies.requiredHolders });
+      request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
     } else if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) request.done(OVERLOADED);
     else {
       const { log } = this.#store.entries.partAt(channel, address);
-      const { s, stamp } = this.#store.entries.at(address);
-      this.#delivery.onDuplicate({ request, channel, log, s, stamp, since: now, isAnswered: false });
+      const { s, stamp, bytes } = this.#store.entries.at(address);
+      this.#delivery.onDuplicate({ request, channel, log, s, stamp, bytes, since: now, isAnswered: false });
     }
   }
 }

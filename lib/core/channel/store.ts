@@ -3,8 +3,7 @@
  * ids always match them.
  */
 import type { GapReason } from '../../wire/client.js';
-import type { NewMessage } from '../../wire/entry.js';
-import { EntryReader, roomFor, STAMPS_PER_MS, writeEntry } from '../../wire/entry-bytes.js';
+import { EntryReader, placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';
@@ -147,17 +146,17 @@ export class ChannelStore {
   }
 
   /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
-  append(log: SlotLog, channel: Channel, message: NewMessage, now: number, askedAt = now): number {
+  append(log: SlotLog, channel: Channel, unplaced: Buffer, now: number, askedAt = now): number {
     const { slot } = log;
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
     const part = channel.partOf(log);
     const s = log.end + 1;
     const stamp = this.nextStamp(slot, now);
     this.#freeIdsIfCleared(channel, stamp);
-    const segment = this.entries.segmentWithRoom(roomFor(message));
+    const segment = this.entries.segmentWithRoom(roomFor(unplaced));
     const start = segment.end;
     const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst: channel.isNew };
-    const end = writeEntry(segment.buffer, start, message, place);
+    const end = placeEntry(segment.buffer, start, unplaced, place);
     const address = this.entries.addWritten(segment, end);
     this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
     return stamp;

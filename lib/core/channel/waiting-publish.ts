@@ -3,17 +3,19 @@
  * decoded from its bytes when readers get it a few milliseconds later.
  */
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import { type AppendRequest, type AppendResult, type Entry, messageIdOf, positionAfter } from '../types.js';
+import { type AppendResult, type Entry, type EntryRequest, positionAfter } from '../types.js';
 import type { Channel } from './channel.js';
 import type { SlotLog } from './log.js';
 
 export interface WaitingPublish {
-  readonly request: AppendRequest;
+  readonly request: EntryRequest;
   readonly channel: Channel;
   /** The message is entry `s` of this log. `stamp` is its place in the order of the channel (docs/design/channels.md). */
   readonly log: SlotLog;
   readonly s: number;
   readonly stamp: number;
+  /** The entry as it is stored. */
+  readonly bytes: Buffer;
   /** When the publish began to wait. */
   readonly since: number;
   /** The publisher has got its answer, which may be an error such as `timeout`. */
@@ -21,15 +23,12 @@ export interface WaitingPublish {
 }
 
 /** The entry as readers get it, with `others` as in `Entry`. */
-export function entryOf({ request, channel: { name }, log, s, stamp }: WaitingPublish, others: string): Entry {
-  const { user, publisher, seq, data, kind } = request;
-  const time = Math.floor(stamp / STAMPS_PER_MS);
-  const entry = { logId: log.id, s, channel: name, id: messageIdOf(request), user, publisher, seq, time, data, others };
-  return kind === undefined ? entry : { ...entry, kind };
+export function entryOf({ request, bytes, log, s, stamp }: WaitingPublish, others: string): Entry {
+  return { ...request.entry, bytes, logId: log.id, s, time: Math.floor(stamp / STAMPS_PER_MS), others };
 }
 
 /** The answer to the publisher of a stored message. */
 export function successOf({ request, channel, log, s }: WaitingPublish, copies: number): AppendResult {
   const position = positionAfter({ logId: log.id, s, others: channel.othersInHead(log) });
-  return { ok: true, id: messageIdOf(request), position, copies };
+  return { ok: true, id: request.entry.id, position, copies };
 }

@@ -3,7 +3,7 @@
  * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
  * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
  */
-import { type EphemeralMessage, ephemeralEntry } from '../../wire/entry.js';
+import { ephemeralEntry } from '../../wire/entry.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { mergePositions, type Position, shortened } from '../../wire/position.js';
@@ -142,7 +142,7 @@ export class Feed {
    * Only live readers get the message, because the others may still lack older ones. Positions do not change. `isHereOnly`:
    * readers on other nodes do not get it.
    */
-  deliverEphemeral(message: EphemeralMessage, isHereOnly = false): void {
+  deliverEphemeral(message: Entry, isHereOnly = false): void {
     const entry = ephemeralEntry(message, this.#cursor);
     for (const reader of this.#liveReaders) {
       if (isHereOnly && reader.isPeer) continue;

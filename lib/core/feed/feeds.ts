@@ -3,7 +3,6 @@
  * new owner, from the feed's position (`cursor`). Invariant: the next message of a live reader comes directly after that
  * position, or the reader gets a gap notice first.
  */
-import type { EphemeralMessage } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import {
@@ -120,7 +119,7 @@ export class Feeds {
   }
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
-  onEphemeral(message: EphemeralMessage, isHereOnly = false): void {
+  onEphemeral(message: Entry, isHereOnly = false): void {
     const feed = this.#feeds.get(message.channel);
     if (isHereOnly || feed?.upstream.kind === 'local') feed?.deliverEphemeral(message, isHereOnly);
   }

@@ -48,7 +48,7 @@ class PeerReader extends FeedReader {
   onEntry(entry: Entry): void {
     if (this.#batch.length === 0) this.#parent.toFlush.push(this);
     this.#batch.push(entry);
-    this.#batchBytes += entry.data.length;
+    this.#batchBytes += entry.bytes.length;
     // a turn may have more entries than fit into one frame, for example when a stalled copy confirms many at once
     if (this.#batchBytes >= LIMITS.catchUpReadBytes) this.flush();
   }

@@ -6,17 +6,21 @@
  * The publishes to a channel keep their order when its slot moves: a new owner gets one of them first, and the others wait for
  * the answer. Otherwise the new owner might refuse the first, then learn that it is the owner, and accept the next.
  */
-import { AnswersReader, type ForwardedPublish, ForwardsReader } from '../../wire/forwards.js';
+import { AnswersReader } from '../../wire/answers.js';
+import type { Entry } from '../../wire/entry.js';
+import { newEntry, readForwarded } from '../../wire/entry-bytes.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { entryOfPosition } from '../../wire/position.js';
+import type { Forward } from '../../wire/routing.js';
 import { NumberedList } from '../memory/numbered-list.js';
 import {
   type AckDelegate,
   type AppendRequest,
   type AppendResult,
-  messageIdOf,
+  type EntryRequest,
   OVERLOADED,
+  refusal,
   SLOT_MOVED,
   TIMED_OUT,
 } from '../types.js';
@@ -30,12 +34,16 @@ export const ROUTING_LIMITS = {
   hopsMax: 2,
 } as const;
 
+const INVALID_DATA = refusal(
+  'bad-request',
+  `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
+);
+
 export interface PublishRouterPorts {
   readonly self: NodeId;
-  /** `req`: this node's number for the publish, 0 if it gets no answer. `ageMs`: time since the publisher first sent it. */
-  forward(to: NodeId, publish: ForwardedPublish, req: number, ageMs: number): void;
+  send(to: NodeId, message: Forward): void;
   /** Answers a forwarded publish. `isDelegated`: the publish has succeeded as soon as the node `to` holds the entry. */
-  answer(to: NodeId, req: number, id: string, result: AppendResult, isDelegated: boolean): void;
+  answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void;
   /** Whether this node holds the slot's log `logId` up to entry `s`. */
   isStored(slot: Slot, logId: LogId, s: number): boolean;
   slotOf(channel: string): Slot;
@@ -46,9 +54,9 @@ export interface PublishRouterPorts {
   owns(slot: Slot): boolean;
   /** This process has just woken from a pause. */
   hasJustWoken(now: number): boolean;
-  append(request: AppendRequest, now: number): void;
+  append(request: EntryRequest, now: number): void;
   /** Sends the message to the current readers of the channel: to all, as its owner, or only to those on this node. */
-  deliverEphemeral(message: ForwardedPublish, isHereOnly: boolean, now: number): void;
+  deliverEphemeral(message: Entry, isHereOnly: boolean, now: number): void;
 }
 
 /**
@@ -60,18 +68,9 @@ type Origin =
   | { done(result: AppendResult): void; readonly from?: undefined }
   | { readonly from: NodeId; readonly req: number; readonly linkNumber: number };
 
-/**
- * A publish from a client of this node, or from a peer. It is one object from its arrival to its answer, because publishes
- * in flight survive a minor GC, which copies every object that is still in use.
- */
-class RoutedPublish implements AppendRequest, AckDelegate {
-  readonly channel: string;
-  readonly user: string;
-  readonly explicitId: string;
-  readonly publisher: string;
-  readonly seq: number;
-  readonly data: AppendRequest['data'];
-  readonly kind: AppendRequest['kind'];
+/** A publish from a client of this node, or from a peer, until it is answered. */
+class RoutedPublish implements EntryRequest, AckDelegate {
+  readonly entry: Entry;
   readonly firstTriedAt: number;
   readonly slot: Slot;
   /** Number of nodes that have forwarded it, plus one if the next node must not forward it again. */
@@ -94,20 +93,14 @@ class RoutedPublish implements AppendRequest, AckDelegate {
 
   constructor(
     router: PublishRouter,
-    request: Pick<AppendRequest, 'channel' | 'user' | 'explicitId' | 'publisher' | 'seq' | 'data' | 'kind'>,
+    entry: Entry,
     origin: Origin,
     slot: Slot,
     hops: number,
     firstTriedAt: number,
     deadlineAt: number,
   ) {
-    this.channel = request.channel;
-    this.user = request.user;
-    this.explicitId = request.explicitId;
-    this.publisher = request.publisher;
-    this.seq = request.seq;
-    this.data = request.data;
-    this.kind = request.kind;
+    this.entry = entry;
     this.firstTriedAt = firstTriedAt;
     this.slot = slot;
     this.hops = hops;
@@ -134,7 +127,7 @@ class RoutedPublish implements AppendRequest, AckDelegate {
     const origin = this.#origin;
     if (this.#isAnswered || origin.from === undefined) return;
     this.#isDelegated = true;
-    this.#router.answer(origin, messageIdOf(this), result, true);
+    this.#router.answer(origin, result, true);
   }
 
   revoke(): void {
@@ -162,7 +155,7 @@ class RoutedPublish implements AppendRequest, AckDelegate {
     this.#isAnswered = true;
     const origin = this.#origin;
     if (origin.from === undefined) origin.done(result);
-    else this.#router.answer(origin, messageIdOf(this), result, false);
+    else this.#router.answer(origin, result, false);
   }
 }
 
@@ -203,54 +196,48 @@ export class PublishRouter {
     if (this.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     const slot = this.#ports.slotOf(request.channel);
     const { firstTriedAt } = request;
-    const publish = new RoutedPublish(this, request, request, slot, 0, firstTriedAt, now + ROUTING_LIMITS.deadlineMs);
+    const publish = new RoutedPublish(
+      this,
+      newEntry(request),
+      request,
+      slot,
+      0,
+      firstTriedAt,
+      now + ROUTING_LIMITS.deadlineMs,
+    );
     if (this.#blocked.size > 0 && this.#blocked.has(request.channel)) this.retryLater(publish);
     else this.#route(publish, now);
   }
 
   /** Answered at once and never retried, so it is lost if a link breaks or the slot moves. */
   #publishEphemeral(request: AppendRequest, now: number): void {
-    const { channel, user, data, kind, toNode } = request;
-    const id = messageIdOf(request);
-    // if only one node's readers get the message, `publisher` names that node; an ephemeral message has no real publisher
-    const addressee = toNode === undefined ? { publisher: '', seq: 0 } : { publisher: toNode, seq: 1 };
-    this.#routeEphemeral({ hops: 0, channel, user, explicitId: id, ...addressee, data, kind }, now);
-    request.done({ ok: true, id, position: '', copies: 0 });
+    const entry = newEntry(request);
+    this.#routeEphemeral(entry, request.toNode ?? null, 0, now);
+    request.done({ ok: true, id: entry.id, position: '', copies: 0 });
   }
 
-  #routeEphemeral(message: ForwardedPublish, now: number): void {
-    const isForOneNode = message.publisher !== '';
-    const slot = this.#ports.slotOf(message.channel);
-    const isDeliveredHere = isForOneNode ? message.publisher === this.#ports.self : this.#ports.owns(slot);
-    if (isDeliveredHere) return this.#ports.deliverEphemeral(message, isForOneNode, now);
-    const to = isForOneNode ? (message.publisher as NodeId) : this.#ports.ownerOf(slot);
-    if (to === undefined || to === this.#ports.self || message.hops >= ROUTING_LIMITS.hopsMax) return;
-    this.#ports.forward(message.hops === 0 ? this.#ports.nextHopTo(to) : to, message, 0, 0);
+  #routeEphemeral(entry: Entry, toNode: NodeId | null, hops: number, now: number): void {
+    const slot = this.#ports.slotOf(entry.channel);
+    const isDeliveredHere = toNode === null ? this.#ports.owns(slot) : toNode === this.#ports.self;
+    if (isDeliveredHere) return this.#ports.deliverEphemeral(entry, toNode !== null, now);
+    const to = toNode ?? this.#ports.ownerOf(slot);
+    if (to === undefined || to === this.#ports.self || hops >= ROUTING_LIMITS.hopsMax) return;
+    const nextHop = hops === 0 ? this.#ports.nextHopTo(to) : to;
+    this.#ports.send(nextHop, { type: 'forward', req: 0, hops: hops + 1, ageMs: 0, toNode, bytes: entry.bytes });
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
-  onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
-    const deadlineAt = now + ROUTING_LIMITS.deadlineMs;
-    const m = new ForwardsReader(bytes);
-    const linkNumber = this.#linkNumberOf(from);
-    // these may have waited through the pause, while their sender had them stored elsewhere. If it still waits, it sends them again
-    const isStale = this.#ports.hasJustWoken(now);
-    while (m.next()) {
-      const refusal = isStale ? SLOT_MOVED : m.refusal;
-      if (refusal !== null) {
-        if (m.kind !== 'ephemeral') this.#ports.answer(from, m.req, '', refusal, false);
-        continue;
-      }
-      if (m.kind === 'ephemeral') {
-        this.#routeEphemeral(m, now);
-        continue;
-      }
-      const origin = { from, req: m.req, linkNumber };
-      this.#route(
-        new RoutedPublish(this, m, origin, this.#ports.slotOf(m.channel), m.hops, now - m.ageMs, deadlineAt),
-        now,
-      );
+  onForward(from: NodeId, { req, hops, ageMs, toNode, bytes }: Forward, now: number): void {
+    const entry = readForwarded(bytes);
+    // it may have waited through the pause, while its sender had it stored elsewhere. If that still waits, it sends it again
+    if (entry === null || this.#ports.hasJustWoken(now)) {
+      if (req > 0) this.#ports.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
+      return;
     }
+    if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
+    const origin = { from, req, linkNumber: this.#linkNumberOf(from) };
+    const slot = this.#ports.slotOf(entry.channel);
+    this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + ROUTING_LIMITS.deadlineMs), now);
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
@@ -262,7 +249,7 @@ export class PublishRouter {
       // this node has refused to store the entry, so the owner will answer again
       if (m.isDelegated && !this.#isStored(publish.slot, m.position)) continue;
       this.#forwarded.delete(m.req);
-      publish.done(m.resultFor(publish));
+      publish.done(m.resultFor(publish.entry.id));
     }
   }
 
@@ -278,7 +265,7 @@ export class PublishRouter {
   #markUncertain(publish: RoutedPublish): void {
     if (!publish.isFromHere || publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = true;
-    this.#block(publish.channel, 1);
+    this.#block(publish.entry.channel, 1);
   }
 
   /** The publish was answered, or will not be. `isByOwner`: the node that answered owns the slot. */
@@ -287,7 +274,7 @@ export class PublishRouter {
     publish.isOwnerUncertain = false;
     const owner = this.#ports.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
-    this.#block(publish.channel, -1);
+    this.#block(publish.entry.channel, -1);
     if (isByOwner && this.#waiting.length > 0) this.#retryAt = 0;
   }
 
@@ -320,16 +307,15 @@ export class PublishRouter {
   /** Sends nothing if the link has changed, because the peer has given up the request. */
   answer(
     to: { readonly from: NodeId; readonly req: number; readonly linkNumber: number },
-    id: string,
     result: AppendResult,
     isDelegated: boolean,
   ): void {
-    if (to.linkNumber === this.#linkNumberOf(to.from)) this.#ports.answer(to.from, to.req, id, result, isDelegated);
+    if (to.linkNumber === this.#linkNumberOf(to.from)) this.#ports.answer(to.from, to.req, result, isDelegated);
   }
 
   retryLater(publish: RoutedPublish): void {
     this.#waiting.push(publish);
-    this.#block(publish.channel, 1);
+    this.#block(publish.entry.channel, 1);
     if (this.#retryAt === Number.POSITIVE_INFINITY) this.#retryAt = -1;
   }
 
@@ -355,15 +341,15 @@ export class PublishRouter {
     this.#waiting = [];
     this.#retryAt = Number.POSITIVE_INFINITY;
     const uncertainChannels = new Set<string>();
-    for (const [, { isOwnerUncertain, channel }] of this.#forwarded)
-      if (isOwnerUncertain) uncertainChannels.add(channel);
+    for (const [, { isOwnerUncertain, entry }] of this.#forwarded)
+      if (isOwnerUncertain) uncertainChannels.add(entry.channel);
     for (const publish of waiting) {
-      this.#block(publish.channel, -1);
+      this.#block(publish.entry.channel, -1);
       if (publish.deadlineAt <= now) publish.finish(TIMED_OUT);
-      else if (uncertainChannels.has(publish.channel)) this.retryLater(publish);
+      else if (uncertainChannels.has(publish.entry.channel)) this.retryLater(publish);
       else {
         this.#route(publish, now);
-        if (publish.isOwnerUncertain) uncertainChannels.add(publish.channel);
+        if (publish.isOwnerUncertain) uncertainChannels.add(publish.entry.channel);
         this.#retriedDueAt = Math.min(this.#retriedDueAt, publish.deadlineAt);
       }
     }
@@ -408,6 +394,7 @@ export class PublishRouter {
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
     const ageMs = Math.max(0, Math.round(now - publish.firstTriedAt));
-    this.#ports.forward(to, publish, req, ageMs);
+    const { hops, entry } = publish;
+    this.#ports.send(to, { type: 'forward', req, hops: hops + 1, ageMs, toNode: null, bytes: entry.bytes });
   }
 }

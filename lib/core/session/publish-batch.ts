@@ -3,6 +3,7 @@ import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkId } from '../../wire/names.js';
+import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 import type { AppendRequest, AppendResult } from '../types.js';
 import { checkMayEnd, senderOf } from './grants.js';
 import type { Grants } from './types.js';
@@ -31,7 +32,8 @@ export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, n
       if (!ports.mayPublish(item.channel)) throw plainError('forbidden');
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);
-      ports.publish(new BatchedPublish(batch, i, item, user, ports.newId(), now), now);
+      const done = (result: AppendResult): void => batch.set(i, outcomeOf(result, item.channel));
+      ports.publish(requestOf(item, user, ports.newId(), now, done), now);
     } catch (error) {
       batch.set(i, { error: ports.refusalOf(error).toBody() });
     }
@@ -56,36 +58,21 @@ class Batch {
   }
 }
 
-class BatchedPublish implements AppendRequest {
-  readonly channel: string;
-  readonly user: string;
-  readonly explicitId: string;
-  readonly publisher: string;
-  readonly seq: number;
-  readonly data: AppendRequest['data'];
-  readonly kind: AppendRequest['kind'];
-  readonly firstTriedAt: number;
-  readonly #batch: Batch;
-  readonly #index: number;
+function requestOf(
+  item: PublishItem,
+  user: string,
+  newId: string,
+  now: number,
+  done: AppendRequest['done'],
+): AppendRequest {
+  const { channel, data, kind, publisher = '', seq = 0, ageMs = 0 } = item;
+  // a numbered message without an id gets `<publisher>.<seq>`
+  const explicitId = item.id ?? (seq > 0 ? '' : newId);
+  const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
+  return Object.assign(request, taggedFieldsOf(item));
+}
 
-  constructor(batch: Batch, index: number, item: PublishItem, user: string, newId: string, now: number) {
-    this.#batch = batch;
-    this.#index = index;
-    this.channel = item.channel;
-    this.user = user;
-    this.publisher = item.publisher ?? '';
-    this.seq = item.publisher === undefined ? 0 : (item.seq ?? 0);
-    // a numbered message without an id gets `<publisher>.<seq>`
-    this.explicitId = item.id ?? (this.seq > 0 ? '' : newId);
-    this.data = item.data;
-    this.kind = item.kind;
-    this.firstTriedAt = now - (item.ageMs ?? 0);
-  }
-
-  done(result: AppendResult): void {
-    const { channel } = this;
-    if (result.ok)
-      this.#batch.set(this.#index, { id: result.id, channel, position: result.position, copies: result.copies });
-    else this.#batch.set(this.#index, { error: new HalodError(result.code, result.message).toBody() });
-  }
+function outcomeOf(result: AppendResult, channel: string): PublishOutcome {
+  if (!result.ok) return { error: new HalodError(result.code, result.message).toBody() };
+  return { id: result.id, channel, position: result.position, copies: result.copies };
 }

@@ -38,7 +38,6 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
   if (id !== undefined) checkId(id);
   const user = checkUser(as);
   const kind = kindOf(options);
-  // nodes send `toNode` to each other in the field `publisher`, so it must be valid there
   if (toNode !== undefined && (kind !== 'ephemeral' || typeof toNode !== 'string' || !PUBLISHER_NAME.test(toNode))) {
     throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
   }

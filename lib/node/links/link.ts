@@ -11,6 +11,7 @@ import { escapeControls } from '../log.js';
 import { binaryFrame, maskedFrame } from '../transports/frames.js';
 import { bypassesWs, limitPayload, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
+import { frameFromV1, frameToV1 } from './legacy-v1.js';
 import type { LinkCipher } from './link-cipher.js';
 
 /**
@@ -128,8 +129,9 @@ export class PeerLink {
     return now - this.#awaitingSince;
   }
 
-  send(bytes: Uint8Array): void {
+  send(frame: Uint8Array): void {
     if (!this.isUp) return;
+    const bytes = this.peer!.wire === 1 ? frameToV1(frame) : frame;
     if (this.#awaitingSince === 0) {
       this.#awaitingSince = performance.now();
       this.#owner.onAwaitingAnswer();
@@ -236,10 +238,9 @@ export class PeerLink {
 
   #onFrame(data: Buffer, isBinary: boolean): void {
     if (!isBinary) return this.reject({ code: 'protocol', text: 'messages between nodes must be binary' });
-    if (!this.#isEncrypted) return this.#owner.onFrame(this, data);
-    const opened = this.#cipher!.open(data);
+    const opened = this.#isEncrypted ? this.#cipher!.open(data) : data;
     if (opened === null) return this.reject({ code: 'protocol', text: 'could not decrypt a frame' });
-    this.#owner.onFrame(this, opened);
+    this.#owner.onFrame(this, this.peer!.wire === 1 ? frameFromV1(opened) : opened);
   }
 
   #timeOut(): void {

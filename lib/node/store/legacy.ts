@@ -7,9 +7,9 @@
  *   entry    flags  [s − last s]  [s − previous, 0: none]  [channel]  [publisher]  [seq]  [id]  time − last time  age  data
  *   removed  2|flags  slot  channel  logs  (log 8  s)*  producers  (publisher  seq)*
  */
-import { ByteReader, malformed } from '../../wire/bytes.js';
+import { ByteReader, isPublisher, malformed } from '../../wire/bytes.js';
 import type { NewMessage } from '../../wire/entry.js';
-import { roomFor, STAMPS_PER_MS, writeEntry } from '../../wire/entry-bytes.js';
+import { bytesOf, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../wire/ids.js';
 import { PartWriter, type Removed, type RemovedUpTo, type Run } from '../../wire/push.js';
 
@@ -88,8 +88,7 @@ export class Format1Converter {
         stamp: this.#stamp(entry, log.stamps),
         isFirst: false,
       };
-      const bytes = Buffer.allocUnsafe(roomFor(entry));
-      pieces.push(bytes.subarray(0, writeEntry(bytes, 0, entry, place)));
+      pieces.push(bytesOf(entry, place));
     }
     return true;
   }
@@ -149,18 +148,24 @@ class Format1Reader extends ByteReader {
       const back = flags & PREVIOUS_IS_LAST ? s - last.s : this.uint();
       if (s <= last.s || s > upto || back > s) malformed('order');
       const channel = flags & SAME_CHANNEL ? last.channel : this.text(TEXT_BYTES_MAX);
-      const publisher = flags & SAME_PUBLISHER ? last.publisher : this.publisherName();
+      const publisher = flags & SAME_PUBLISHER ? last.publisher : this.#publisher();
       const seq = publisher === '' ? 0 : this.uint();
       const explicitId = flags & ID_IS_DERIVED ? '' : this.text(TEXT_BYTES_MAX);
       const time = last.time + this.zigzag();
       // skips the age, because retention now goes by the time
       this.uint();
-      const data = this.takeData(flags & DATA_IS_BYTES ? 'bytes' : 'utf8');
+      const raw = this.take(this.take(4).readUInt32LE());
+      const data = flags & DATA_IS_BYTES ? raw : raw.toString();
       const previous = back === 0 ? 0 : s - back;
       entries.push({ s, previous, channel, user: '', publisher, seq, explicitId, time, data });
       last = entries.at(-1)!;
     }
     return entries;
+  }
+
+  #publisher(): string {
+    const name = this.text(TEXT_BYTES_MAX);
+    return isPublisher(name) ? name : malformed('publisher');
   }
 
   #removed(writtenAt: number): Removed {
@@ -171,7 +176,7 @@ class Format1Reader extends ByteReader {
     const stamp = (writtenAt + 1) * STAMPS_PER_MS;
     const producers: RemovedUpTo[] = [];
     for (let i = this.uint(); i > 0; i--)
-      producers.push({ user: '', publisher: this.publisherName(), seq: this.uint(), stamp });
+      producers.push({ user: '', publisher: this.#publisher(), seq: this.uint(), stamp });
     return { slot, channel, logs, producers };
   }
 }

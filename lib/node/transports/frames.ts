@@ -30,6 +30,7 @@ export const PING_FRAME = Buffer.from([0x89, 0]);
 /** The entry whose encodings are cached. */
 let cachedEntry: Entry | undefined;
 let cachedFields = '';
+let cachedPosition: string | undefined;
 let cachedFrames: Partial<Record<Framing, ClientFrame>> = {};
 
 /** The answer to a ping. It repeats the content of the ping, which has at most 125 bytes. */
@@ -51,9 +52,17 @@ function fieldsOf(entry: Entry): string {
   if (entry !== cachedEntry) {
     cachedEntry = entry;
     cachedFields = entryFields(entry);
+    cachedPosition = undefined;
     cachedFrames = {};
   }
   return cachedFields;
+}
+
+/** The same string for all readers of the entry. */
+export function positionOf(entry: Entry): string {
+  fieldsOf(entry);
+  cachedPosition ??= positionAfter(entry);
+  return cachedPosition;
 }
 
 /** The frame for a reader of one channel. Streams of several channels build their own, with a position in all of them. */
@@ -73,7 +82,7 @@ function makeFrame(entry: Entry, fields: string, framing: Framing): ClientFrame 
     case 'ws-msgpack':
       return webSocketFrame(BINARY_FRAME, entryMsgpack(entry));
     case 'sse':
-      return streamFrame(sseBlock('', positionAfter(entry), `{${fields}`));
+      return streamFrame(sseBlock('', positionOf(entry), `{${fields}`));
     case 'ndjson':
       return streamFrame(`{${fields}\n`);
   }

@@ -17,7 +17,7 @@ import { endWithTimeout } from '../http/respond.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import { ClientConnection } from './connection.js';
-import { frameOf, jsonOf, jsonOfMessage, sseBlock, streamFrame } from './frames.js';
+import { frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
 
 export interface StreamRequest {
   readonly framing: 'sse' | 'ndjson';
@@ -52,8 +52,8 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   readonly #hasPosition: boolean;
   /** If the stream has one channel or no position, an entry needs only its own, so all readers share the encoded bytes. */
   readonly #sharesFrames: boolean;
-  /** The last entry, if it is not in `#positions` yet. It is added when another message needs the position. */
-  #lastEntry: Entry | null = null;
+  /** The last entry's position, if it is not in `#positions` yet. It is added when another message needs it. */
+  #lastPosition: string | null = null;
   readonly #hasMismatchedPosition: boolean;
   #closed = false;
 
@@ -84,7 +84,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     this.context.stats.deliveries++;
     try {
       if (this.#sharesFrames) {
-        this.#lastEntry = entry;
+        this.#lastPosition = positionOf(entry);
         return this.push(frameOf(entry, this.#framing));
       }
       this.#positions.advance(entry);
@@ -191,7 +191,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
 
   onUnexpectedError(error: unknown): void {
     // adding this entry to the position may be what failed, and `close` would try it again
-    this.#lastEntry = null;
+    this.#lastPosition = null;
     this.close(CLOSE.internal, this.context.boundary.handleError(error).message);
     setImmediate(() => this.endSession());
   }
@@ -245,9 +245,9 @@ export class StreamConnection extends ClientConnection implements SessionSink {
 
   /** Adds the last entry to the position, so that a client that resumes from the next event does not get it again. */
   #includeLastEntry(): void {
-    if (this.#lastEntry === null) return;
-    this.#positions.advance(this.#lastEntry);
-    this.#lastEntry = null;
+    if (this.#lastPosition === null) return;
+    this.#positions.set(this.#positions.channels[0]!, this.#lastPosition);
+    this.#lastPosition = null;
   }
 
   #pushJson(event: string, json: string): void {

@@ -1,0 +1,26 @@
+/**
+ * The optional fields of a message. Each travels in the entry under its tag (entry-bytes.ts), and readers get it under its name.
+ * A value is stored as text of at most 255 bytes, and `parse` turns that back: `String`, `Number`, or `Boolean` for a flag.
+ */
+
+/** Tags are 1 to 127. They are on disk, so never reuse one. */
+export const TAGGED_FIELDS = [
+  { tag: 1, name: 'key', parse: String },
+  { tag: 2, name: 'replaces', parse: String },
+] as const;
+
+export type TaggedFields = {
+  readonly [Field in (typeof TAGGED_FIELDS)[number] as Field['name']]?: ReturnType<Field['parse']> | undefined;
+};
+
+/** Only the tagged fields that the message has; null if it has none, like most. A flag that is false counts as absent. */
+export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
+  let fields: Record<string, unknown> | null = null;
+  for (const { name } of TAGGED_FIELDS) {
+    const value: unknown = message[name];
+    if (value === undefined || value === false) continue;
+    fields ??= {};
+    fields[name] = value;
+  }
+  return fields;
+}
