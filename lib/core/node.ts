@@ -196,7 +196,7 @@ export class Core {
 
   // links deliver frames in order; when one breaks, the last frames may be lost
 
-  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol. */
+  /** `dialled`: the URL, if the link is the result of `dial`. `wire`: the peer's version of the protocol, by default this node's. */
   onLinkUp(
     peer: NodeId,
     generation: Generation,
@@ -215,18 +215,20 @@ export class Core {
   }
 
   /** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
-  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void 
+  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void {
     this.#parts.network.onLinkDown(peer, why !== 'idle');
     this.channels.onPeerDown(peer, now);
     this.#parts.revocationSpread.onLinkDown(peer);
     this.#inbox.onPeerReset(peer, now);
     this.membership.onLinkDown(peer, why, now);
     this.#afterInput(now);
+  }
 
   /** This node sent the peer a frame a while ago, and has received nothing from it since. */
-  onLinkQuiet(peer: NodeId, now: number): void 
+  onLinkQuiet(peer: NodeId, now: number): void {
     this.membership.onLinkQuiet(peer, now);
     this.#afterInput(now);
+  }
 
   /** Other nodes consider the member alive, but this node cannot reach it, so messages to it must go through another node. */
   isCutOff(peer: NodeId): boolean {
@@ -234,11 +236,12 @@ export class Core {
     return this.#parts.network.isUnreachable(peer) && member !== undefined && isLive(member);
   }
 
-  onDialFailed(url: string, why: DialFailure, now: number): void 
+  onDialFailed(url: string, why: DialFailure, now: number): void {
     this.membership.onDialFailed(url, why);
     this.#afterInput(now);
+  }
 
-  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void 
+  onFrame(peer: NodeId, bytes: Uint8Array, now: number): void {
     try {
       const frame = decodeFrame(bytes);
       const hasSameTable = frame.iteration === this.placement.table.iteration;
@@ -256,6 +259,7 @@ export class Core {
       this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
     }
     this.#afterInput(now);
+  }
 
   /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
   proofOfSuccessor(peer: NodeId, generation: Generation): Uint8Array | null {
@@ -290,45 +294,55 @@ export class Core {
    * `answer` is called when all nodes have done so, or after a second.
    * @throws HalodError `overloaded`
    */
-  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void 
+  revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     this.#parts.revocationSpread.revoke(request, answer, now);
     this.#afterCall();
+  }
 
   /** All revocations, to be stored for the next start of this node. */
-  revocations(): readonly Revocation[] 
+  revocations(): readonly Revocation[] {
     return this.#parts.revocations.all;
+  }
 
   /** Restores stored revocations. Call it before `start`. */
-  restoreRevocations(revocations: readonly Revocation[]): void 
+  restoreRevocations(revocations: readonly Revocation[]): void {
     this.#parts.revocations.merge(revocations);
+  }
 
-  history(...query: Parameters<HistoryQueries['history']>): void 
+  history(...query: Parameters<HistoryQueries['history']>): void {
     this.#parts.queries.history(...query);
     this.#afterCall();
+  }
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
-  observePresence(...args: Parameters<Parts['presence']['observe']>): void 
+  observePresence(...args: Parameters<Parts['presence']['observe']>): void {
     this.#parts.presence.observe(...args);
+  }
 
   /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
-  openEventFeed(onWaiting: () => void, now: number): EventFeed 
+  openEventFeed(onWaiting: () => void, now: number): EventFeed {
     return this.#parts.presence.openFeed(onWaiting, now);
+  }
 
-  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void 
+  presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
     this.#parts.presence.ask(channel, answer, now);
     this.#afterCall();
+  }
 
   /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
-  homeOf(channel: string): Home 
+  homeOf(channel: string): Home {
     return this.#parts.directory.homeOf(channel);
+  }
 
   /** `owner` is this node if no node owns the slot. */
-  locate(channel: string): ChannelLocation 
+  locate(channel: string): ChannelLocation {
     return this.#parts.directory.locate(channel);
+  }
 
   /** The public key of a member. */
-  keyOf(id: NodeId): Uint8Array | undefined 
+  keyOf(id: NodeId): Uint8Array | undefined {
     return this.membership.get(id)?.record.key;
+  }
 
   cluster(): ClusterInfo {
     const { membership, channels } = this.#options;
@@ -344,8 +358,9 @@ export class Core {
   }
 
   /** Creates an id for a message that has none. */
-  newId(): string 
+  newId(): string {
     return `${this.#idPrefix}${(++this.#idCount).toString(36)}`;
+  }
 
   // after every input
 
