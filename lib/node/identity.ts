@@ -1,17 +1,10 @@
 /**
  * The identity of a node: an Ed25519 key, an id derived from it, and the generation, which rises with each start. With `--data`
  * or `--key-file`, key and generation are stored in files, otherwise both are new at each start. The generation is at least the
- * wall-clock time, so it normally rises even if its file is lost. Key files have libp2p's format, so its tools can read them.
+ * wall-clock time, so it normally rises even if its file is lost. @libp2p/crypto makes, writes and reads keys.
+ * Signatures come from node:crypto, because the core cannot wait for the promise that the package may return.
  */
-import {
-  createHash,
-  createPrivateKey,
-  createPublicKey,
-  generateKeyPairSync,
-  type KeyObject,
-  sign,
-  verify,
-} from 'node:crypto';
+import { createHash, createPrivateKey, createPublicKey, type JsonWebKey, sign, verify } from 'node:crypto';
 import { join } from 'node:path';
 import { OptionError } from '../config/options.js';
 import type { Generation, NodeId } from '../wire/ids.js';
@@ -35,11 +28,9 @@ export interface IdentityFiles {
   readonly keyFile: string;
 }
 
-/** In DER encoding, these bytes precede the 32 bytes of a public or a private Ed25519 key. */
-const SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
-const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
-/** A libp2p key file is a protobuf with two fields: the key's type, and 64 bytes with the private and the public key. */
-const KEY_FILE_PREFIX = Buffer.from('08011240', 'hex');
+/** 32 secret bytes, followed by the public key. */
+type KeyPair = Uint8Array;
+
 const KEY_BYTES = 32;
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
 const ID_CHARACTERS = 20;
@@ -58,15 +49,15 @@ async function loadFrom(files: IdentityFiles): Promise<Identity> {
   // the identity is the first thing that a starting node writes
   if (files.data !== '') checkFormat(files.data);
   const keyFile = files.keyFile || (files.data && join(files.data, 'identity.key'));
-  if (keyFile === '') return makeIdentity(generateKeyPairSync('ed25519').privateKey, Date.now(), undefined);
-  const privateKey = await loadKey(keyFile);
+  const key = await loadKey(keyFile);
+  if (keyFile === '') return makeIdentity(key, Date.now(), undefined);
   const generationFile = files.data ? join(files.data, 'generation') : `${keyFile}.generation`;
   // 0.1.0 and the first 1.0.0-rc.1 named this file `boot`
   const oldFile = generationFile.replace(/generation$/, 'boot');
   const previous = Math.max(await readGeneration(generationFile), await readGeneration(oldFile));
   const generation = Math.max(previous + 1, Date.now());
   await writeAtomically(generationFile, `${generation}\n`, 0o644);
-  return makeIdentity(privateKey, generation, generationFile);
+  return makeIdentity(key, generation, generationFile);
 }
 
 /** The first 100 bits of SHA-256 of the public key, in lower-case base32. */
@@ -91,15 +82,20 @@ export function idOfKey(publicKey: Uint8Array): NodeId {
 export function verifySignature(publicKey: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean {
   if (publicKey.length !== KEY_BYTES || signature.length !== 64) return false;
   try {
-    const key = createPublicKey({ key: Buffer.concat([SPKI_PREFIX, publicKey]), format: 'der', type: 'spki' });
-    return verify(null, bytes, key, signature);
+    return verify(null, bytes, createPublicKey({ key: jwkOf(publicKey), format: 'jwk' }), signature);
   } catch {
     return false;
   }
 }
 
-function makeIdentity(privateKey: KeyObject, generation: Generation, generationFile: string | undefined): Identity {
-  const publicKey = publicKeyOf(privateKey);
+function jwkOf(publicKey: Uint8Array): JsonWebKey {
+  return { kty: 'OKP', crv: 'Ed25519', x: Buffer.from(publicKey).toString('base64url') };
+}
+
+function makeIdentity(key: KeyPair, generation: Generation, generationFile: string | undefined): Identity {
+  const publicKey = key.slice(KEY_BYTES);
+  const d = Buffer.from(key.subarray(0, KEY_BYTES)).toString('base64url');
+  const privateKey = createPrivateKey({ key: { ...jwkOf(publicKey), d }, format: 'jwk' });
   return {
     id: idOfKey(publicKey),
     generation,
@@ -108,35 +104,30 @@ function makeIdentity(privateKey: KeyObject, generation: Generation, generationF
     raiseGeneration: async (reported) => {
       const raised = Math.max(reported + 1, Date.now());
       if (generationFile !== undefined) await writeAtomically(generationFile, `${raised}\n`, 0o644);
-      return makeIdentity(privateKey, raised, generationFile);
+      return makeIdentity(key, raised, generationFile);
     },
   };
 }
 
-function publicKeyOf(privateKey: KeyObject): Uint8Array {
-  return new Uint8Array(createPublicKey(privateKey).export({ format: 'der', type: 'spki' }).subarray(-KEY_BYTES));
-}
-
-async function loadKey(file: string): Promise<KeyObject> {
-  const text = await readTextIfThere(file);
+/** Makes a key if the file does not exist, or if `file` is ''. The package is loaded only here, because that is slow. */
+async function loadKey(file: string): Promise<KeyPair> {
+  const { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } = await import('@libp2p/crypto/keys');
+  const text = file === '' ? null : await readTextIfThere(file);
   if (text === null) {
-    const { privateKey } = generateKeyPairSync('ed25519');
-    const seed = privateKey.export({ format: 'der', type: 'pkcs8' }).subarray(-KEY_BYTES);
-    const bytes = Buffer.concat([KEY_FILE_PREFIX, seed, publicKeyOf(privateKey)]);
-    await writeAtomically(file, `${bytes.toString('base64')}\n`, 0o600);
-    return privateKey;
+    const key = await generateKeyPair('Ed25519');
+    if (file !== '')
+      await writeAtomically(file, `${Buffer.from(privateKeyToProtobuf(key)).toString('base64')}\n`, 0o600);
+    return key.raw;
   }
-  const bytes = Buffer.from(text.trim(), 'base64');
-  const seedEnd = KEY_FILE_PREFIX.length + KEY_BYTES;
-  if (bytes.length === seedEnd + KEY_BYTES && bytes.indexOf(KEY_FILE_PREFIX) === 0) {
-    const key = fromSeed(bytes.subarray(KEY_FILE_PREFIX.length, seedEnd));
-    if (bytes.subarray(seedEnd).equals(publicKeyOf(key))) return key;
+  try {
+    const key = privateKeyFromProtobuf(Buffer.from(text.trim(), 'base64'));
+    // reading does not check that the two halves belong together, but a signature does
+    const half = key.raw.subarray(KEY_BYTES);
+    if (key.type === 'Ed25519' && verifySignature(half, half, await key.sign(half))) return key.raw;
+  } catch {
+    // reported below
   }
   throw new Error(`${file} does not contain a valid Ed25519 private key; move it away to start as a new node`);
-}
-
-function fromSeed(seed: Uint8Array): KeyObject {
-  return createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: 'der', type: 'pkcs8' });
 }
 
 /** Returns 0 if the file is missing or damaged. A damaged one is set aside, and the wall clock takes its place. */

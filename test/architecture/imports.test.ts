@@ -24,6 +24,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 /** Packages that only the named parts may use: they are slow to load, or have no place in a browser or in the core. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   ws: ['node', 'client'],
+  '@libp2p/crypto': ['node'],
   jose: ['node', 'cli'],
   'prom-client': ['node'],
   commander: ['cli'],

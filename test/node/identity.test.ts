@@ -2,7 +2,7 @@
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { generateKeyPairFromSeed, privateKeyToProtobuf } from '@libp2p/crypto/keys';
+import { generateKeyPair, generateKeyPairFromSeed, privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import test, { type ExecutionContext } from 'ava';
 import { idOfKey, loadIdentity, verifySignature } from '../../lib/node/identity.js';
 import type { NodeId } from '../../lib/wire/ids.js';
@@ -70,6 +70,26 @@ test('a key file written by libp2p can be used', async (t) => {
   // the private key no longer matches the public key that follows it
   await writeFile(keyFile, text.replace('BwcH6', 'BwcI6'));
   await t.throwsAsync(loadIdentity({ data: '', keyFile }), { message: /does not contain a valid Ed25519 private key/ });
+});
+
+test('a key file has the bytes that earlier releases expect', async (t) => {
+  const keyFile = join(await directory(t), 'node.key');
+  const { publicKey } = await loadIdentity({ data: '', keyFile });
+  const hex = Buffer.from(await readFile(keyFile, 'utf8'), 'base64').toString('hex');
+  t.regex(hex, new RegExp(`^08011240[0-9a-f]{64}${Buffer.from(publicKey).toString('hex')}$`));
+});
+
+test('a key file that is empty, cut short or of another algorithm is refused, and stays as it is', async (t) => {
+  const keyFile = join(await directory(t), 'node.key');
+  const textOf = async (type: 'Ed25519' | 'secp256k1') =>
+    Buffer.from(privateKeyToProtobuf(await generateKeyPair(type))).toString('base64');
+  for (const text of ['', (await textOf('Ed25519')).slice(0, -8), await textOf('secp256k1')]) {
+    await writeFile(keyFile, text);
+    await t.throwsAsync(loadIdentity({ data: '', keyFile }), {
+      message: /does not contain a valid Ed25519 private key/,
+    });
+    t.is(await readFile(keyFile, 'utf8'), text);
+  }
 });
 
 test('a signature is only valid for its key and its bytes', async (t) => {
