@@ -3,11 +3,13 @@
  * same seed gives the same trace on every machine. Each family of simulations tests a different part of the product.
  */
 import { parseArgs } from 'node:util';
-import { deliveryCommand } from './delivery/command.js';
-import { growthCommand } from './growth/command.js';
-import { membershipCommand, type SimOptions } from './membership/command.js';
-import { ownershipCommand } from './ownership/command.js';
-import { presenceCommand } from './presence/command.js';
+import { FAMILY as delivery } from './delivery/family.js';
+import { replay, runMutants, sweep } from './driver.js';
+import type { Family } from './family.js';
+import { FAMILY as growth } from './growth/family.js';
+import { FAMILY as membership } from './membership/family.js';
+import { FAMILY as ownership } from './ownership/family.js';
+import { FAMILY as presence } from './presence/family.js';
 
 const HELP = `npm run sim -- [membership | delivery | ownership | growth | presence] [options]
 
@@ -16,22 +18,14 @@ const HELP = `npm run sim -- [membership | delivery | ownership | growth | prese
   --seed N         run only this seed
   --keep 0,3,7     keep only these faults of the seed ('none': no faults)
   --profile NAME   use only this kind of random faults
-  --all            continue after a failing seed, and count the broken rules (delivery)
+  --all            continue after a failing seed, and count the broken rules
   --trace          print one line per event
   --twice          run each seed twice and compare the traces
   --scenarios      run scripted scenarios, each with its own checks (delivery)
   --mutants        run mutants, copies with a deliberate bug; each must be detected
   --mutant NAME    only this mutant`;
 
-type Family = (options: SimOptions, print: (line: string) => void) => Promise<boolean>;
-
-const FAMILIES: Readonly<Record<string, Family>> = {
-  membership: membershipCommand,
-  delivery: deliveryCommand,
-  ownership: ownershipCommand,
-  growth: growthCommand,
-  presence: presenceCommand,
-};
+const FAMILIES: Readonly<Record<string, Family>> = { membership, delivery, ownership, growth, presence };
 
 async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
@@ -60,20 +54,21 @@ async function main(): Promise<number> {
     console.error(`name one of the families ${Object.keys(FAMILIES).join(', ')}\n\n${HELP}`);
     return 2;
   }
-  const options: SimOptions = {
+  const print = console.log;
+  const options = {
+    ...values,
     seeds: wholeNumber(values.seeds, 200),
     from: wholeNumber(values.from, 1),
-    all: values.all ?? false,
-    trace: values.trace ?? false,
-    twice: values.twice ?? false,
-    scenarios: values.scenarios ?? false,
-    mutants: (values.mutants ?? false) || values.mutant !== undefined,
-    ...(values.seed === undefined ? {} : { seed: wholeNumber(values.seed, 1) }),
-    ...(values.keep === undefined ? {} : { keep: values.keep === 'none' ? [] : values.keep.split(',').map(Number) }),
-    ...(values.profile === undefined ? {} : { profile: values.profile }),
-    ...(values.mutant === undefined ? {} : { mutant: values.mutant }),
+    keep: values.keep === 'none' ? [] : values.keep?.split(',').map(Number),
   };
-  return (await family(options, (line) => console.log(line))) ? 0 : 1;
+  let hasPassed: boolean;
+  if (values.scenarios) {
+    if (family.runScripted === undefined) throw new Error(`${family.name} has no scripted scenarios`);
+    hasPassed = family.runScripted(print);
+  } else if (values.mutants || values.mutant !== undefined) hasPassed = await runMutants(family, print, values.mutant);
+  else if (values.seed !== undefined) hasPassed = replay(family, wholeNumber(values.seed, 1), options, print);
+  else hasPassed = sweep(family, options, print);
+  return hasPassed ? 0 : 1;
 }
 
 function wholeNumber(text: string | undefined, fallback: number): number {

@@ -1,10 +1,9 @@
 import test from 'ava';
-import { Membership } from '../../lib/core/membership/membership.js';
 import { runMembership } from './membership/run.js';
 import { makeMembershipScenario } from './membership/scenario.js';
-import { keepFaults, shrink } from './membership/shrink.js';
 import { Conditions } from './network-conditions.js';
 import { LAN } from './network-options.js';
+import { keepFaults, shrink } from './shrink.js';
 import { World } from './world.js';
 import type { Fault } from './world-faults.js';
 import type { ProcessPorts, Program } from './world-hosts.js';
@@ -13,25 +12,23 @@ import { SeededRandom } from './world-random.js';
 
 test('the same seed gives the same trace, and another seed a different one', (t) => {
   const lines: string[][] = [[], []];
-  const hashes = lines.map(
-    (out) => runMembership(makeMembershipScenario(5), Membership, (line) => out.push(line)).hash,
-  );
+  const hashes = lines.map((out) => runMembership(makeMembershipScenario(5), (line) => out.push(line)).hash);
   t.is(hashes[0], hashes[1]);
   t.deepEqual(lines[0], lines[1]);
-  t.not(runMembership(makeMembershipScenario(6), Membership).hash, hashes[0]);
+  t.not(runMembership(makeMembershipScenario(6)).hash, hashes[0]);
 });
 
 test('a run is the same whether or not messages are encoded', (t) => {
   const scenario = makeMembershipScenario(7);
-  const plain = runMembership({ ...scenario, codec: false }, Membership);
-  const coded = runMembership({ ...scenario, codec: true }, Membership);
+  const plain = runMembership({ ...scenario, codec: false });
+  const coded = runMembership({ ...scenario, codec: true });
   t.is(plain.hash, coded.hash);
   t.deepEqual(coded.violations, []);
 });
 
 test('40 seeds with all profiles in turn break no rule', (t) => {
   for (let seed = 1; seed <= 40; seed++) {
-    const { violations } = runMembership(makeMembershipScenario(seed), Membership);
+    const { violations } = runMembership(makeMembershipScenario(seed));
     t.deepEqual(violations, [], `npm run sim -- membership --seed ${seed}`);
   }
 });

@@ -3,10 +3,8 @@
  * within a given number of runs. Some mutants are harmless, because another check of the product prevents the bug. No run should
  * detect these. Each mutant first runs the scripted scenarios that it names, then random ones.
  */
-import { type Edit, withEdit } from '../edited.js';
-import { runDelivery } from './run.js';
-import { type DeliveryProfile, makeDeliveryScenario } from './scenario.js';
-import { brokenRules, SCENARIOS } from './scenarios/all.js';
+import type { Edit } from '../edited.js';
+import type { DeliveryProfile } from './scenario.js';
 
 export interface DeliveryMutant {
   readonly name: string;
@@ -335,58 +333,3 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
       'while a client moves, it gets entries over two connections, but also recognises them by their numbers or ids',
   },
 ];
-
-export async function runDeliveryMutants(print: (line: string) => void, only?: string): Promise<boolean> {
-  const chosen = DELIVERY_MUTANTS.filter(({ name }) => only === undefined || name === only);
-  if (chosen.length === 0)
-    throw new Error(`no such mutant: ${only}; there are: ${DELIVERY_MUTANTS.map((m) => m.name).join(', ')}`);
-  let unexpected = 0;
-  let detected = 0;
-  for (const mutant of chosen) {
-    const { violation, runs } = await detect(mutant);
-    const isExpected = (violation === undefined) === (mutant.harmless !== undefined);
-    if (!isExpected) unexpected++;
-    if (violation !== undefined) detected++;
-    const verdict = violation === undefined ? `not detected in ${runs} runs` : `run ${runs}: ${violation}`;
-    const note = mutant.harmless === undefined ? '' : ` (harmless: ${mutant.harmless})`;
-    print(`${isExpected ? '✔' : '✘'} ${mutant.name}: ${verdict}${note}`);
-  }
-  print(
-    `${detected} detected; ${unexpected === 0 ? 'every mutant as expected' : `${unexpected} mutants not as expected`}`,
-  );
-  return unexpected === 0;
-}
-
-interface Detection {
-  /** The first broken rule, and the run that broke it; undefined if there was none. */
-  readonly violation: string | undefined;
-  readonly runs: number;
-}
-
-/** Runs the scenarios of a mutant in a copy of product and simulator that has the edit. */
-export async function detect(mutant: DeliveryMutant): Promise<Detection> {
-  const module = 'test/sim/delivery/mutants';
-  return withEdit(mutant.edit, module, (copy: { runScenariosOf: typeof runScenariosOf }) =>
-    copy.runScenariosOf(mutant),
-  );
-}
-
-/** `detect` calls this function of the edited copy, so all that it runs has the bug. */
-export function runScenariosOf(mutant: DeliveryMutant): Detection {
-  let runs = 0;
-  for (const scripted of SCENARIOS) {
-    if (mutant.scenarios?.includes(scripted.scenario.profile) !== true) continue;
-    runs++;
-    const [first] = brokenRules(scripted, 'mutant');
-    if (first !== undefined) return { violation: `scenario "${scripted.name}": ${first.slice(0, 100)}`, runs };
-  }
-  for (let seed = 1; seed <= mutant.seedsMax; seed++) {
-    for (const profile of mutant.profiles) {
-      runs++;
-      const { violations } = runDelivery(makeDeliveryScenario(seed, profile));
-      const [first] = violations;
-      if (first !== undefined) return { violation: `${profile} seed ${seed}: ${first.rule}`, runs };
-    }
-  }
-  return { violation: undefined, runs };
-}

@@ -2,11 +2,10 @@
  * Mutants of the code that computes how many nodes are needed: copies with a deliberate bug, made by one edit of the compiled
  * code. Run with its `demand`, each must cause its `violation`.
  */
-import { type Edit, withEdit } from '../edited.js';
+import type { Edit } from '../edited.js';
 import type { DemandName } from './demand.js';
-import type { GrowthOutcome } from './run.js';
 
-interface GrowthMutant extends Edit {
+export interface GrowthMutant extends Edit {
   /** What a cluster with this bug does. */
   readonly name: string;
   readonly demand: DemandName;
@@ -74,23 +73,3 @@ export const GROWTH_MUTANTS: readonly GrowthMutant[] = [
     violation: 'overloaded',
   },
 ];
-
-type RunModule = { runGrowth(seed: number, demand: DemandName): GrowthOutcome };
-
-export async function runGrowthMutants(print: (line: string) => void, only?: string): Promise<boolean> {
-  const chosen = GROWTH_MUTANTS.filter(({ name }) => only === undefined || name === only);
-  if (chosen.length === 0)
-    throw new Error(`no such mutant: ${only}; there are: ${GROWTH_MUTANTS.map((m) => m.name).join(', ')}`);
-  let survivors = 0;
-  for (const mutant of chosen) {
-    const { violations } = await withEdit(mutant, 'test/sim/growth/run', ({ runGrowth }: RunModule) =>
-      runGrowth(1, mutant.demand),
-    );
-    const detected = violations.find((violation) => violation.startsWith(mutant.violation));
-    if (detected === undefined) survivors++;
-    const verdict = detected === undefined ? 'SURVIVED' : 'detected';
-    print(`${verdict}  ${mutant.name}: ${mutant.demand}, ${detected ?? violations.join(', ')}`);
-  }
-  print(survivors === 0 ? `all ${chosen.length} mutants detected` : `${survivors} of ${chosen.length} survived`);
-  return survivors === 0;
-}

@@ -1,5 +1,3 @@
-/** A simulated cluster for tests and benchmarks of membership: hosts 0 to N−1, with host 0 as the default seed node. */
-import { Membership } from '../../../lib/core/membership/membership.js';
 import { type MembershipTiming, TIMINGS } from '../../../lib/core/membership/options.js';
 import type { MemberState } from '../../../lib/core/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
@@ -66,7 +64,6 @@ export class SimCluster {
       program: (ports) =>
         new MemberProgram(
           {
-            membershipClass: Membership,
             timing: options.timing ?? TIMINGS.lan,
             seeds: (host) => seedsOf(host).map((seed) => this.world.hosts[seed]?.url ?? ''),
             ...(identityOf ? { identityOf } : {}),

@@ -7,9 +7,9 @@
 
 import { Packr } from 'msgpackr';
 import { hashText } from '../../../lib/core/membership/hash.js';
-import type { Membership } from '../../../lib/core/membership/membership.js';
-import type { MembershipOptions, MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { DialFailure, MemberState, MembershipPorts } from '../../../lib/core/membership/types.js';
+import { Membership } from '../../../lib/core/membership/membership.js';
+import type { MembershipTiming } from '../../../lib/core/membership/options.js';
+import type { DialFailure, MemberState } from '../../../lib/core/membership/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import {
   decodeMembership,
@@ -19,9 +19,6 @@ import {
 } from '../../../lib/wire/membership.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { FRAME_HEADER_BYTES, sizeOfMessage } from './codec-size.js';
-
-/** The class under test, or a mutant of it. */
-export type MembershipClass = new (options: MembershipOptions, ports: MembershipPorts) => Membership;
 
 export interface SimFrame {
   readonly digest: string;
@@ -47,7 +44,6 @@ export interface MemberListener {
 }
 
 export interface MemberOptions {
-  readonly membershipClass: MembershipClass;
   readonly timing: MembershipTiming;
   /** The URLs that the node on a host gets as seeds. */
   readonly seeds: (host: number) => readonly string[];
@@ -145,7 +141,7 @@ export class MemberProgram implements Program {
     this.generation = Math.max(lastGeneration + 1, Math.floor(ports.wallNow()));
     ports.disk.set('generation', this.generation);
     const seeds = options.seeds(ports.host).filter((seed) => seed !== ports.url);
-    this.membership = new options.membershipClass(
+    this.membership = new Membership(
       {
         cluster: 'sim',
         id: this.id,

@@ -1,11 +1,4 @@
-/**
- * Mutants of the membership protocol: copies with a deliberate bug, made by one edit of the compiled code. The simulator must
- * detect each within `runsMax` seeds. If it does not, one of its checks does not work.
- */
-import { withEdit } from '../edited.js';
-import type { MembershipClass } from './member-program.js';
-import { runMembership } from './run.js';
-import { type MembershipProfile, makeMembershipScenario } from './scenario.js';
+import type { MembershipProfile } from './scenario.js';
 
 export interface MembershipMutant {
   readonly name: string;
@@ -193,37 +186,3 @@ export const MEMBERSHIP_MUTANTS: readonly MembershipMutant[] = [
     profile: 'crowd',
   },
 ];
-
-export async function runMembershipMutants(print: (line: string) => void, only?: string): Promise<boolean> {
-  const chosen = MEMBERSHIP_MUTANTS.filter((mutant) => only === undefined || mutant.name === only);
-  if (chosen.length === 0)
-    throw new Error(`no such mutant: ${only}; there are: ${MEMBERSHIP_MUTANTS.map((m) => m.name).join(', ')}`);
-  let survivors = 0;
-  for (const mutant of chosen) {
-    const detected = await detect(mutant);
-    if (detected === undefined) survivors += 1;
-    print(
-      detected === undefined
-        ? `SURVIVED  ${mutant.name}: not detected within ${mutant.runsMax} seeds`
-        : `detected  ${mutant.name}: seed ${detected.seed} of ${mutant.runsMax}, ${detected.rule}`,
-    );
-  }
-  print(survivors === 0 ? `all ${chosen.length} mutants detected` : `${survivors} of ${chosen.length} survived`);
-  return survivors === 0;
-}
-
-function detect(mutant: MembershipMutant): Promise<{ seed: number; rule: string } | undefined> {
-  const edit = { ...mutant, file: `core/membership/${mutant.file}` };
-  return withEdit(edit, 'lib/core/membership/membership', ({ Membership }: { Membership: MembershipClass }) => {
-    for (let seed = 1; seed <= mutant.runsMax; seed++) {
-      const scenario = makeMembershipScenario(seed, mutant.profile);
-      try {
-        const rule = runMembership(scenario, Membership).violations[0]?.rule;
-        if (rule) return { seed, rule };
-      } catch (error) {
-        return { seed, rule: `it threw: ${error instanceof Error ? error.message : String(error)}` };
-      }
-    }
-    return undefined;
-  });
-}

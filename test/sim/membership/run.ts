@@ -8,7 +8,7 @@ import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import { SeededRandom } from '../world-random.js';
 import { Checkers, type MembershipRule, type MembershipViolation } from './checkers.js';
-import { frameCodec, frameSize, frameType, idOfNumber, MemberProgram, type MembershipClass } from './member-program.js';
+import { frameCodec, frameSize, frameType, idOfNumber, MemberProgram } from './member-program.js';
 import type { MembershipScenario } from './scenario.js';
 
 export interface MembershipOutcome {
@@ -54,11 +54,7 @@ export function convergenceDeadlineMs(timing: MembershipTiming, hosts: number): 
   return 5_000 + reconnectMs + suspicionMs + probeMs + compareMs;
 }
 
-export function runMembership(
-  scenario: MembershipScenario,
-  membershipClass: MembershipClass,
-  onTraceLine?: (line: string) => void,
-): MembershipOutcome {
+export function runMembership(scenario: MembershipScenario, onTraceLine?: (line: string) => void): MembershipOutcome {
   const checkers = new Checkers(
     scenario.faults,
     scenario.baseLoss,
@@ -82,7 +78,6 @@ export function runMembership(
     program: (ports) =>
       new MemberProgram(
         {
-          membershipClass,
           timing,
           seeds: () => scenario.seeds.map(url),
           identityOf: (host) => (scenario.twins && host === hosts - 1 ? hosts - 2 : host),

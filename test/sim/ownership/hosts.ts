@@ -1,7 +1,7 @@
 /** A simulated cluster of whole nodes, and faults in it. */
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import { TIMINGS } from '../../../lib/core/membership/options.js';
-import { Core } from '../../../lib/core/node.js';
+import type { Core } from '../../../lib/core/node.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { Fault } from '../world-faults.js';
@@ -37,7 +37,6 @@ export class Hosts {
       program: (ports) =>
         new NodeProgram(
           {
-            coreClass: Core,
             table: { slots: 64, copies: 3, loadTolerance: 0 },
             channels: CHANNELS_DEFAULTS,
             timing: TIMINGS.lan,

@@ -3,11 +3,9 @@
  * number of scenarios. Violations of other rules do not count, which shows that this rule works.
  */
 
-import { type Edit, withEdit } from '../edited.js';
-import type { CoreClass } from './node-program.js';
+import type { Edit } from '../edited.js';
 import type { OwnershipRule } from './ownership-rules.js';
-import { runOwnership } from './run.js';
-import { makeOwnershipScenario, type OwnershipProfile, type OwnershipScenario, STUCK_JOINER } from './scenario.js';
+import { type OwnershipProfile, type OwnershipScenario, STUCK_JOINER } from './scenario.js';
 
 export interface OwnershipMutant {
   readonly name: string;
@@ -147,40 +145,3 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     runsMax: 10,
   },
 ];
-
-export async function runOwnershipMutants(print: (line: string) => void, only?: string): Promise<boolean> {
-  const chosen = OWNERSHIP_MUTANTS.filter(({ name }) => only === undefined || name === only);
-  if (chosen.length === 0)
-    throw new Error(`no such mutant: ${only}; there are: ${OWNERSHIP_MUTANTS.map((m) => m.name).join(', ')}`);
-  let survivors = 0;
-  for (const mutant of chosen) {
-    const detected = await detect(mutant);
-    if (detected === undefined) survivors++;
-    print(
-      detected === undefined
-        ? `SURVIVED  ${mutant.name}: not detected within ${mutant.runsMax} scenarios (${describeScenarios(mutant)})`
-        : `detected  ${mutant.name}: scenario ${detected.seed} of ${mutant.runsMax} (${describeScenarios(mutant)}), ${detected.what}`,
-    );
-  }
-  print(survivors === 0 ? `all ${chosen.length} mutants detected` : `${survivors} of ${chosen.length} survived`);
-  return survivors === 0;
-}
-
-function scenarioOf({ scenarios }: OwnershipMutant, seed: number): OwnershipScenario {
-  return typeof scenarios === 'string' ? makeOwnershipScenario(seed, scenarios) : scenarios;
-}
-
-function describeScenarios({ scenarios }: OwnershipMutant): string {
-  return typeof scenarios === 'string' ? scenarios : 'its own scenario';
-}
-
-function detect(mutant: OwnershipMutant): Promise<{ seed: number; what: string } | undefined> {
-  const edit = { ...mutant, file: `core/${mutant.file}` };
-  return withEdit(edit, 'lib/core/node', ({ Core }: { Core: CoreClass }) => {
-    for (let seed = 1; seed <= mutant.runsMax; seed++) {
-      const { violations } = runOwnership(scenarioOf(mutant, seed), Core, { onlyRule: mutant.rule });
-      if (violations.length > 0) return { seed, what: `${violations[0]!.rule}: ${violations[0]!.what.slice(0, 140)}` };
-    }
-    return undefined;
-  });
-}

@@ -8,16 +8,13 @@ import type { ChannelsOptions } from '../../../lib/core/channel/options.js';
 import type { ClusterEvent } from '../../../lib/core/events.js';
 import type { MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { DialFailure } from '../../../lib/core/membership/types.js';
-import type { Core } from '../../../lib/core/node.js';
-import type { CoreOptions } from '../../../lib/core/parts.js';
+import { Core } from '../../../lib/core/node.js';
 import { SCALING_DEFAULTS } from '../../../lib/core/scaling/options.js';
 import type { TableParameters } from '../../../lib/core/table/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
-
-export type CoreClass = new (options: CoreOptions, ports: NodePorts) => Core;
 
 /** Notifies the checkers as soon as something changes. */
 export interface NodeProgramListener {
@@ -33,7 +30,6 @@ export interface NodeProgramListener {
 }
 
 export interface NodeProgramOptions {
-  readonly coreClass: CoreClass;
   readonly table: TableParameters;
   readonly channels: ChannelsOptions;
   readonly timing: MembershipTiming;
@@ -72,7 +68,7 @@ export class NodeProgram implements Program {
     const lastGeneration = (ports.disk.get('generation') as number | undefined) ?? 0;
     this.generation = Math.max(lastGeneration + 1, Math.floor(ports.wallNow()));
     ports.disk.set('generation', this.generation);
-    this.core = new options.coreClass(
+    this.core = new Core(
       {
         membership: {
           cluster: 'sim',

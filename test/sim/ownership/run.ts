@@ -9,7 +9,7 @@ import { World } from '../world.js';
 import { endOf, type Fault } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import { findDisagreement } from './agreement.js';
-import { type CoreClass, NodeProgram } from './node-program.js';
+import { NodeProgram } from './node-program.js';
 import { type MeasuredOutage, SlotOutages } from './outages.js';
 import { type OwnershipRule, OwnershipRules } from './ownership-rules.js';
 import type { OwnershipScenario } from './scenario.js';
@@ -52,7 +52,6 @@ export interface OwnershipRunOptions {
 
 export function runOwnership(
   scenario: OwnershipScenario,
-  coreClass: CoreClass,
   { onTraceLine, onlyRule }: OwnershipRunOptions = {},
 ): OwnershipOutcome {
   const violations: OwnershipViolation[] = [];
@@ -70,7 +69,6 @@ export function runOwnership(
     program: (ports) =>
       new NodeProgram(
         {
-          coreClass,
           table: scenario.table,
           channels: scenario.channels,
           timing: scenario.timing,

@@ -1,7 +1,6 @@
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
 import { TIMINGS } from '../../../lib/core/membership/options.js';
-import { Core } from '../../../lib/core/node.js';
 import { ownerlessBoundMs } from './bounds.js';
 import { runOwnership } from './run.js';
 import { makeOwnershipScenario, OWNERSHIP_PROFILES, STUCK_JOINER } from './scenario.js';
@@ -17,7 +16,7 @@ for (const profile of OWNERSHIP_PROFILES) {
       await letAvaReport();
       let outages = 0;
       for (let seed = 1; seed <= SEEDS; seed++) {
-        const outcome = runOwnership(makeOwnershipScenario(seed, profile), Core);
+        const outcome = runOwnership(makeOwnershipScenario(seed, profile));
         t.deepEqual(outcome.violations.slice(0, 3), [], `npm run sim -- ownership --seed ${seed} --profile ${profile}`);
         t.not(outcome.convergedMs, undefined);
         outages += outcome.outages.length;
@@ -30,13 +29,13 @@ for (const profile of OWNERSHIP_PROFILES) {
 test.serial('scenarios that once failed now pass', async (t) => {
   await letAvaReport();
   for (const [seed, profile, why] of REGRESSIONS) {
-    const { violations } = runOwnership(makeOwnershipScenario(seed, profile), Core);
+    const { violations } = runOwnership(makeOwnershipScenario(seed, profile));
     t.deepEqual(violations.slice(0, 3), [], `seed ${seed} ${profile}: ${why}`);
   }
 });
 
 test('a node that pauses while it joins, and is declared dead, owns nothing', (t) => {
-  const { violations, counts } = runOwnership(STUCK_JOINER, Core);
+  const { violations, counts } = runOwnership(STUCK_JOINER);
   t.deepEqual(violations, []);
   t.true(
     (counts.get('joining→suspect') ?? 0) > 0 && (counts.get('suspect→failed') ?? 0) > 0,
@@ -46,7 +45,7 @@ test('a node that pauses while it joins, and is declared dead, owns nothing', (t
 
 test('the same seed gives the same run', (t) => {
   for (const profile of OWNERSHIP_PROFILES) {
-    const [first, second] = [1, 2].map(() => runOwnership(makeOwnershipScenario(11, profile), Core));
+    const [first, second] = [1, 2].map(() => runOwnership(makeOwnershipScenario(11, profile)));
     t.is(first!.hash, second!.hash, profile);
     t.deepEqual(first!.counts, second!.counts, profile);
   }

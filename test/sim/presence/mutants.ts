@@ -2,11 +2,11 @@
  * Mutants of presence: copies of the product with a deliberate bug, made by editing the compiled code. The rule named for a
  * mutant must detect it within `runsMax` seeds.
  */
-import { type Edit, withEdit } from '../edited.js';
-import type { PresenceOutcome, PresenceViolation } from './run.js';
-import { makePresenceScenario, type PresenceProfile, type PresenceScenario } from './scenario.js';
+import type { Edit } from '../edited.js';
+import type { PresenceViolation } from './run.js';
+import type { PresenceProfile } from './scenario.js';
 
-interface PresenceMutant extends Edit {
+export interface PresenceMutant extends Edit {
   readonly name: string;
   readonly rule: PresenceViolation['rule'];
   readonly profile: PresenceProfile;
@@ -133,29 +133,3 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     runsMax: 40,
   },
 ];
-
-/** `run.ts` in the copy of the product that has the bug. */
-interface RunModule {
-  runPresence(scenario: PresenceScenario): PresenceOutcome;
-}
-
-export async function runPresenceMutants(print: (line: string) => void, only?: string): Promise<boolean> {
-  const chosen = PRESENCE_MUTANTS.filter(({ name }) => only === undefined || name === only);
-  if (chosen.length === 0) throw new Error(`no such mutant: ${only}`);
-  let survivors = 0;
-  for (const mutant of chosen) {
-    const detected = await withEdit(mutant, 'test/sim/presence/run', (run: RunModule) => detect(mutant, run));
-    if (detected === undefined) survivors++;
-    print(detected === undefined ? `SURVIVED  ${mutant.name}` : `detected  ${mutant.name}: ${detected}`);
-  }
-  return survivors === 0;
-}
-
-function detect({ rule, profile, runsMax }: PresenceMutant, { runPresence }: RunModule): string | undefined {
-  for (let seed = 1; seed <= runsMax; seed++) {
-    const { violations } = runPresence(makePresenceScenario(seed, profile));
-    const violation = violations.find((each) => each.rule === rule);
-    if (violation !== undefined) return `seed ${seed} ${profile}, ${rule}: ${violation.what.slice(0, 140)}`;
-  }
-  return undefined;
-}

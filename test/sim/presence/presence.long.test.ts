@@ -1,6 +1,5 @@
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
-import { PRESENCE_MUTANTS, runPresenceMutants } from './mutants.js';
 import { runPresence } from './run.js';
 import { makePresenceScenario, PRESENCE_PROFILES } from './scenario.js';
 
@@ -20,11 +19,4 @@ for (const profile of PRESENCE_PROFILES) {
       }
     },
   );
-}
-
-for (const { name } of PRESENCE_MUTANTS) {
-  test.serial(`the simulator detects the mutant: ${name}`, async (t) => {
-    const lines: string[] = [];
-    t.true(await runPresenceMutants((line) => lines.push(line), name), lines.join('\n'));
-  });
 }

@@ -2,28 +2,24 @@
  * Finds the faults that make a run fail. It leaves out half of all faults, then smaller parts and finally single ones, as long as
  * the run still breaks the same rule.
  */
-import type { Fault } from '../world-faults.js';
-import type { MembershipOutcome } from './run.js';
-import type { MembershipScenario } from './scenario.js';
+import type { SimOutcome, SimScenario } from './family.js';
 
 export interface Shrunk {
   /** The faults that are still needed, as indexes of the scenario's list. */
   readonly kept: readonly number[];
   /** The result of the run with these faults alone. */
-  readonly outcome: MembershipOutcome;
-  /** How many runs it took to find these faults. */
-  readonly runs: number;
+  readonly outcome: SimOutcome;
 }
 
 /** The scenario with only the faults at these indexes. */
-export function keepFaults(scenario: MembershipScenario, kept: readonly number[]): MembershipScenario {
-  return { ...scenario, faults: kept.map((i) => scenario.faults[i] as Fault) };
+export function keepFaults<S extends SimScenario>(scenario: S, kept: readonly number[]): S {
+  return { ...scenario, faults: kept.map((i) => scenario.faults[i]!) };
 }
 
-export function shrink(
-  scenario: MembershipScenario,
-  failing: MembershipOutcome,
-  run: (scenario: MembershipScenario) => MembershipOutcome,
+export function shrink<S extends SimScenario>(
+  scenario: S,
+  failing: SimOutcome,
+  run: (scenario: S) => SimOutcome,
   runsMax = 300,
 ): Shrunk {
   const rule = failing.violations[0]?.rule;
@@ -46,5 +42,5 @@ export function shrink(
     }
     if (!hasShrunk || size > kept.length) size >>= 1;
   }
-  return { kept, outcome, runs };
+  return { kept, outcome };
 }
