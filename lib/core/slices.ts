@@ -43,6 +43,17 @@ export class Slices {
     else this.#requestFlush();
   }
 
+  /** Does the first steps at once, so that work which is usually short has usually ended when this returns. */
+  start(work: Work, now = this.#now, budget = this.#costPerTurn * SHARE_OF_TURN): void {
+    this.#now = now;
+    for (let cost = 0; cost < budget; ) {
+      const step = work.next();
+      if (step.done === true) return;
+      cost += step.value;
+    }
+    this.add(work);
+  }
+
   /** Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue. */
   job(begin: () => Iterable<number, void>): () => void {
     let isUnderWay = false;

@@ -2,6 +2,7 @@ import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Deque } from '../../lib/core/memory/deque.js';
+import { Slices } from '../../lib/core/slices.js';
 import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { withEdit } from '../sim/edited.js';
@@ -10,6 +11,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
   const store = new ChannelStore(CHANNELS_DEFAULTS, {
     slotOf: () => 0,
     timeAt: (now) => now,
+    slices: new Slices(() => undefined),
     isServed: () => true,
     onGap: () => undefined,
   });

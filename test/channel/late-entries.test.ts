@@ -6,6 +6,7 @@ import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Deque } from '../../lib/core/memory/deque.js';
 import { offsetOf } from '../../lib/core/memory/segments.js';
+import { Slices } from '../../lib/core/slices.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
 import { bytesOf, EntryReader } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
@@ -18,6 +19,7 @@ function storeAt(time: number): ChannelStore {
   return new ChannelStore(CHANNELS_DEFAULTS, {
     slotOf: () => 0,
     timeAt: () => time,
+    slices: new Slices(() => undefined),
     isServed: () => true,
     onGap: () => undefined,
   });

@@ -6,6 +6,7 @@ import type { GapReason } from '../../wire/client.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { LogId } from '../../wire/ids.js';
 import { othersIn, type Position, shortened } from '../../wire/position.js';
+import type { IdIndex } from '../memory/id-index.js';
 import type { Segments } from '../memory/segments.js';
 import { ChannelPart } from './channel-part.js';
 import type { SlotLog } from './log.js';
@@ -22,7 +23,6 @@ export interface Deletion {
   readonly askedAt: number;
 }
 
-const NO_DELETIONS: readonly Deletion[] = [];
 /** All empty channels share these lists, so they must not be changed. */
 const NO_ENTRIES: number[] = [];
 const NO_PARTS: ChannelPart[] = [];
@@ -45,7 +45,9 @@ export class Channel {
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
   #storedAgain = NO_GROUPS;
   #duplicates = 0;
-  #deletions = NO_DELETIONS;
+  /** Of the deletions that are held, the newest for each id; null if there are none. */
+  #deletions: Map<Deletion['id'], Deletion> | null = null;
+  #ids: IdIndex | null = null;
   #clearedStamp = 0;
   #lastStamp = 0;
   #removedStamp = 0;
@@ -105,8 +107,29 @@ export class Channel {
     return this.#duplicates > 0;
   }
 
-  get deletions(): readonly Deletion[] {
-    return this.#deletions;
+  get hasDeletions(): boolean {
+    return this.#deletions !== null;
+  }
+
+  /** The newest deletion that names this id; with null, the newest of all messages. */
+  deletionNaming(id: Deletion['id']): Deletion | undefined {
+    return this.#deletions?.get(id);
+  }
+
+  /** The newest deletion that applies to messages with this id. */
+  deletionOf(id: string): Deletion | undefined {
+    const named = this.deletionNaming(id);
+    const all = this.deletionNaming(null);
+    return (named?.stamp ?? 0) > (all?.stamp ?? 0) ? named : all;
+  }
+
+  /** Null while the channel is short enough to be searched without an index. */
+  get ids(): IdIndex | null {
+    return this.#ids;
+  }
+
+  setIds(ids: IdIndex | null): void {
+    this.#ids = ids;
   }
 
   /** The addresses of the message's entries in other logs. */
@@ -227,7 +250,6 @@ export class Channel {
     this.setDelivered(part, s);
     if (isDuplicate) this.#duplicates--;
     else if (!isErased && !isDeletion) this.#messages--;
-    if (isDeletion) this.#deletions = this.#deletions.filter((deletion) => deletion.stamp > stamp);
     if (this.#storedAgain.length > 0) this.#storedAgain = this.#storedAgain.filter((group) => !group.includes(address));
     if (this.#start === this.#entries.length) {
       this.#entries = NO_ENTRIES;
@@ -238,14 +260,25 @@ export class Channel {
     }
   }
 
-  replaceAddress(from: number, to: number): void {
-    this.#entries[this.#entries.indexOf(from, this.#start)] = to;
+  /** `index`: the entry is there, or soon after. */
+  replaceAddress(from: number, to: number, index: number): void {
+    this.#entries[this.#entries.indexOf(from, this.#start + index)] = to;
     if (this.#storedAgain.length > 0)
       this.#storedAgain = this.#storedAgain.map((group) => group.map((address) => (address === from ? to : address)));
   }
 
   addDeletion(deletion: Deletion): void {
-    this.#deletions = [...this.#deletions, deletion];
+    const { id, stamp } = deletion;
+    this.#deletions ??= new Map();
+    if (stamp >= (this.#deletions.get(id)?.stamp ?? 0)) this.#deletions.set(id, deletion);
+    if (id === null && this.#endStamp < stamp) this.#endStamp = 0;
+  }
+
+  /** Retention removes the entry of a deletion. */
+  removeDeletion(id: Deletion['id'], stamp: number): void {
+    if (this.#deletions?.get(id)?.stamp !== stamp) return;
+    this.#deletions.delete(id);
+    if (this.#deletions.size === 0) this.#deletions = null;
   }
 
   setClearedStamp(stamp: number): void {

@@ -7,11 +7,15 @@ import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
+import type { Slices, Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import { type Entries, ownsId } from './entries.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
 
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
+
+/** The cost of freeing an id: see ../slices.ts. */
+const FREE_COST = 0.5;
 
 export class Deduplicator {
   readonly #entries: Entries;
@@ -23,8 +27,12 @@ export class Deduplicator {
   #lastPublisher = '';
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
+  readonly #slices: Slices;
+  /** For channels whose freed ids are still being deleted: the `clearedStamp`s with which those were hashed. */
+  readonly #freeing = new Map<Channel, Set<number>>();
 
-  constructor(entries: Entries, idTtlMs: number) {
+  constructor(entries: Entries, idTtlMs: number, slices: Slices) {
+    this.#slices = slices;
     this.#idTtlMs = idTtlMs;
     this.#entries = entries;
   }
@@ -95,6 +103,8 @@ export class Deduplicator {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) this.#ids.markRemoved(hashOf(channel, entry));
+    else if (this.#freeing.size > 0)
+      for (const before of this.#freeing.get(channel) ?? []) this.#free(channel, entry, before);
     if (entry.isErased && (hasId || !entry.hasExplicitId)) this.#ids.markRemoved(hashOfDeleted(channel, entry));
   }
 
@@ -103,11 +113,28 @@ export class Deduplicator {
     const before = channel.clearedStamp;
     if (stamp <= before) return;
     channel.setClearedStamp(stamp);
-    for (let i = 0; i < channel.length; i++) {
-      const entry = this.#entries.at(channel.at(i)!);
-      if (ownsId(entry, before)) this.#ids.delete(hashOf(channel, entry, before));
-      if (ownsId(entry, channel.clearedStamp)) this.#ids.add(hashOf(channel, entry));
+    for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
+      const entry = this.#entries.at(address);
+      this.#free(channel, entry, before);
+      if (ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
     }
+    this.#slices.start(this.#freeAll(channel, before, stamp));
+  }
+
+  /** This only reclaims memory, because the channel's ids have other hashes by now. */
+  *#freeAll(channel: Channel, before: number, stamp: number): Work {
+    const freeing = this.#freeing.get(channel) ?? new Set();
+    this.#freeing.set(channel, freeing.add(before));
+    for (const address of this.#entries.between(channel, before, stamp)) {
+      this.#free(channel, this.#entries.at(address), before);
+      yield FREE_COST;
+    }
+    freeing.delete(before);
+    if (freeing.size === 0) this.#freeing.delete(channel);
+  }
+
+  #free(channel: Channel, entry: EntryReader, clearedStamp: number): void {
+    if (!entry.isDeletion && ownsId(entry, clearedStamp)) this.#ids.delete(hashOf(channel, entry, clearedStamp));
   }
 
   /** Records an entry that is not held: retention removed all up to its stamp. Hides a held one with its id, which is later. */

@@ -1,16 +1,23 @@
 /** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
 import { messageIdOf } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { Slices, Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
 import type { Entries } from './entries.js';
 
+/** The cost of erasing an entry: see ../slices.ts. */
+const ERASE_COST = 0.5;
+
 export class Deletions {
   readonly #entries: Entries;
   readonly #deduplicator: Deduplicator;
+  readonly #slices: Slices;
   #erased = 0;
+  #count = 0;
 
-  constructor(entries: Entries, deduplicator: Deduplicator) {
+  constructor(entries: Entries, deduplicator: Deduplicator, slices: Slices) {
+    this.#slices = slices;
     this.#deduplicator = deduplicator;
     this.#entries = entries;
   }
@@ -20,6 +27,11 @@ export class Deletions {
     return this.#erased;
   }
 
+  /** Number of deletions that are held. */
+  get count(): number {
+    return this.#count;
+  }
+
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
   onEntry(channel: Channel, address: number, askedAt: number): void {
     const entry = this.#entries.at(address);
@@ -27,18 +39,42 @@ export class Deletions {
     const { stamp } = entry;
     const id = idToDelete(entry);
     if (id === undefined) return;
+    this.#count++;
+    const clearedBefore = channel.deletionNaming(null)?.stamp ?? 0;
     channel.addDeletion({ stamp, id, askedAt });
     if (id === null) this.#deduplicator.freeIds(channel, stamp);
-    for (let i = 0; i < channel.length; i++) this.#eraseIfDeleted(channel, channel.at(i)!);
+    if (id !== null) for (const other of this.#entries.candidates(channel, [id])) this.#eraseIfDeleted(channel, other);
+    else this.#slices.start(this.#clear(channel, clearedBefore, stamp));
+  }
+
+  *#clear(channel: Channel, firstStamp: number, lastStamp: number): Work {
+    for (const address of this.#entries.between(channel, firstStamp, lastStamp)) {
+      this.#eraseIfDeleted(channel, address);
+      yield ERASE_COST;
+    }
+  }
+
+  /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that nobody can notice. */
+  eraseIfCleared(channel: Channel, address: number): void {
+    const clearing = channel.deletionNaming(null);
+    if (clearing !== undefined && this.#entries.stampOf(address) < clearing.stamp)
+      this.#eraseIfDeleted(channel, address);
+  }
+
+  /** Retention is about to remove the entry. */
+  onRemoving(channel: Channel, address: number): void {
+    this.eraseIfCleared(channel, address);
+    const entry = this.#entries.at(address);
+    const id = entry.isDeletion ? idToDelete(entry) : undefined;
+    if (id === undefined) return;
+    this.#count--;
+    channel.removeDeletion(id, entry.stamp);
   }
 
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    const id = messageIdOf(entry);
-    const isDeleted = channel.deletions.some(
-      (deletion) => entry.stamp < deletion.stamp && (deletion.id === null || deletion.id === id),
-    );
+    const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
     // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
     const others = channel.otherEntriesOf(address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;

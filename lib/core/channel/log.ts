@@ -25,6 +25,8 @@ export class SlotLog {
   #end = 0;
   #committed = 0;
   #count = 0;
+  #firstStamp = Number.POSITIVE_INFINITY;
+  #lastStamp = 0;
   #emptySince = 0;
   #forgottenUpTo = 0;
   /** The addresses, in this node's memory, of the entries from `#recentFrom` to `#end`. */
@@ -66,6 +68,15 @@ export class SlotLog {
     return this.#count;
   }
 
+  /** The lowest stamp of an entry that this node has held. */
+  get firstStamp(): number {
+    return this.#firstStamp;
+  }
+
+  get lastStamp(): number {
+    return this.#lastStamp;
+  }
+
   /** When the log became empty. Only valid while `count` is 0. */
   get emptySince(): number {
     return this.#emptySince;
@@ -84,7 +95,7 @@ export class SlotLog {
     this.#writer = writer;
   }
 
-  append(s: number, address: number): void {
+  append(s: number, stamp: number, address: number): void {
     if (s <= this.#end) throw new InvariantBroken(`entry ${s} comes after ${this.#end} in log ${this.id}`);
     this.skipTo(s - 1);
     if (this.#recent.length >= 2 * RECENT_ENTRIES_MIN) {
@@ -94,6 +105,8 @@ export class SlotLog {
     this.#recent.push(address);
     this.#end = s;
     this.#count++;
+    if (stamp < this.#firstStamp) this.#firstStamp = stamp;
+    if (stamp > this.#lastStamp) this.#lastStamp = stamp;
   }
 
   /** The entries up to `s` will not come, because retention removed them on the other nodes. */

@@ -163,9 +163,8 @@ export class Owner {
     const { entries, deduplicator } = this.#store;
     const hasKnownNumber = producer !== undefined && request.entry.seq <= producer.seq;
     const hasKnownId = request.entry.explicitId !== '' && deduplicator.hasId(channel, request.entry);
-    if (!hasKnownNumber && !hasKnownId && channel.deletions.length === 0) return false;
-    const { id } = request.entry;
-    const deletion = channel.deletions.findLast((d) => d.id === id || d.id === null);
+    if (!hasKnownNumber && !hasKnownId && !channel.hasDeletions) return false;
+    const deletion = channel.deletionOf(request.entry.id);
     // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
     const isRetry = deletion !== undefined && request.firstTriedAt + 1 < deletion.askedAt;
     if (!hasKnownNumber && !hasKnownId && !isRetry) return false;
@@ -181,8 +180,8 @@ export class Owner {
 
   /** `address`: the entry of the message; undefined if retention has removed it. */
   #isDeleted(entry: Entry, channel: Channel, address: number | undefined): boolean {
-    if (address !== undefined) return this.#store.entries.at(address).isErased;
-    const isNamed = channel.deletions.some(({ id, stamp }) => id === entry.id && stamp > channel.clearedStamp);
+    if (address !== undefined) return this.#store.entryAt(channel, address).isErased;
+    const isNamed = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
     return isNamed || this.#store.deduplicator.wasDeleted(channel, entry);
   }
 

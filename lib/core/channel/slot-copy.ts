@@ -10,19 +10,22 @@ import { Peer, type ReplicaProgress } from './peer.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
-/** A log of which the copy lacks entries. */
-interface Lag {
-  readonly progress: ReplicaProgress;
-  /** Number of these entries that are held here and still have to be written. */
-  left: number;
-}
-
 /** An entry that the copy lacks. */
 interface MissingEntry {
+  readonly channel: Channel;
   readonly address: number;
   readonly stamp: number;
   readonly s: number;
-  readonly lag: Lag;
+  readonly length: number;
+  /** The copy's progress in the entry's log. */
+  readonly progress: ReplicaProgress;
+}
+
+/** Entries that follow each other in what is written, and are all that is left of their log up to `upto`. */
+interface PlannedRun {
+  readonly progress: ReplicaProgress;
+  readonly entries: MissingEntry[];
+  upto: number;
 }
 
 /**
@@ -53,53 +56,82 @@ export function copySlot(
   budget: number,
   pieces: Pieces,
 ): ReadonlySet<ReplicaProgress> {
-  const written = new Set<ReplicaProgress>();
-  const lags = slot.logsToSend(peer).map((progress): Lag => ({ progress, left: 0 }));
-  if (lags.length === 0) return written;
-  const writeRun = ({ progress, left }: Lag, s: number, count: number): void => {
-    const { log, next, knowsWriter } = progress;
-    // the last run also covers the removed entries after it
-    const upto = left === 0 ? log.end : s;
-    pieces.addRun({ slot: slot.number, log: log.id, from: next, upto, count, writer: knowsWriter ? null : log.writer });
-    progress.onSentUpTo(upto);
-    written.add(progress);
-  };
-  const missing = findMissing(store, slot, lags);
-  const hasHoles = lags.some(({ progress: { log, next }, left }) => left !== log.end - next + 1);
+  const lagging = slot.logsToSend(peer);
+  if (lagging.length === 0) return new Set();
+  const { missing, isAll } = findMissing(store, slot, lagging, budget);
+  const runs = runsOf(missing, isAll ? lagging : []);
+  const lastRuns = new Map(runs.map((run) => [run.progress, run]));
+  let numbers = 0;
+  for (const [{ next }, { upto }] of lastRuns) numbers += upto - next + 1;
+  const hasHoles = numbers > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
-  const until = pieces.length + budget;
-  for (let i = 0; i < missing.length && pieces.length < until; ) {
-    const { lag } = missing[i]!;
-    let end = i;
-    for (let bytes = 0; missing[end]?.lag === lag && pieces.length + bytes < until; end++)
-      bytes += store.entries.lengthOf(missing[end]!.address);
-    lag.left -= end - i;
-    writeRun(lag, missing[end - 1]!.s, end - i);
-    for (; i < end; i++) pieces.addEntry(store.entries, missing[i]!.address);
-  }
-  // retention has removed all that the copy lacks of these logs, but the copy has to know their last numbers
-  for (const lag of lags) {
-    const { log, next } = lag.progress;
-    if (lag.left === 0 && next <= log.end) writeRun(lag, log.end, 0);
-  }
-  return written;
-}
-
-/** The entries of these logs that this node holds and the copy lacks, in the order of their stamps. */
-function findMissing(store: ChannelStore, slot: SlotState, lags: readonly Lag[]): MissingEntry[] {
-  const missing: MissingEntry[] = [];
-  for (const channel of slot.channels) {
-    for (let i = 0; i < channel.length; i++) {
-      const address = channel.at(i)!;
-      const entry = store.entries.at(address);
-      const lag = lags.find(({ progress }) => entry.isOfLog(progress.log.id));
-      if (lag === undefined || entry.s < lag.progress.next) continue;
-      lag.left++;
-      missing.push({ address, stamp: entry.stamp, s: entry.s, lag });
+  for (const { progress, entries, upto } of runs) {
+    const { log, next, knowsWriter } = progress;
+    const writer = knowsWriter ? null : log.writer;
+    pieces.addRun({ slot: slot.number, log: log.id, from: next, upto, count: entries.length, writer });
+    progress.onSentUpTo(upto);
+    for (const { channel, address } of entries) {
+      store.deletions.eraseIfCleared(channel, address);
+      pieces.addEntry(store.entries, address);
     }
   }
-  return slot.channels.length === 1 ? missing : missing.sort((a, b) => a.stamp - b.stamp || a.s - b.s);
+  return new Set(lastRuns.keys());
+}
+
+/** The oldest entries of these logs that this node holds and the copy lacks, up to about `budget` bytes, ordered by stamp. */
+function findMissing(
+  { entries }: ChannelStore,
+  slot: SlotState,
+  lagging: readonly ReplicaProgress[],
+  budget: number,
+): { readonly missing: readonly MissingEntry[]; readonly isAll: boolean } {
+  const missing: MissingEntry[] = [];
+  let bytes = 0;
+  /** Entries with higher stamps are left for a later step. */
+  let stampMax = Number.POSITIVE_INFINITY;
+  const keepOldest = (): void => {
+    missing.sort((a, b) => a.stamp - b.stamp || a.s - b.s);
+    while (missing.length > 1 && bytes - missing.at(-1)!.length >= budget) {
+      const dropped = missing.pop()!;
+      bytes -= dropped.length;
+      stampMax = dropped.stamp;
+    }
+  };
+  for (const channel of slot.channels) {
+    let i = channel.length;
+    for (const { log, next } of lagging) i = Math.min(i, entries.around(channel, log, next - 1).after);
+    for (; i < channel.length; i++) {
+      const address = channel.at(i)!;
+      const entry = entries.at(address);
+      const { stamp, s, length } = entry;
+      if (stamp > stampMax) break;
+      const progress = lagging.find(({ log }) => entry.isOfLog(log.id));
+      if (progress === undefined || s < progress.next) continue;
+      missing.push({ channel, address, stamp, s, length, progress });
+      bytes += length;
+      if (bytes > 2 * budget) keepOldest();
+    }
+  }
+  keepOldest();
+  return { missing, isAll: stampMax === Number.POSITIVE_INFINITY };
+}
+
+/** `finished`: logs of which nothing more is held. The copy learns their last numbers, even if retention removed those entries. */
+function runsOf(missing: readonly MissingEntry[], finished: readonly ReplicaProgress[]): PlannedRun[] {
+  const runs: PlannedRun[] = [];
+  for (const entry of missing) {
+    if (runs.at(-1)?.progress !== entry.progress) runs.push({ progress: entry.progress, entries: [], upto: 0 });
+    const run = runs.at(-1)!;
+    run.entries.push(entry);
+    run.upto = entry.s;
+  }
+  for (const progress of finished) {
+    const last = runs.findLast((run) => run.progress === progress);
+    if (last === undefined) runs.push({ progress, entries: [], upto: progress.log.end });
+    else last.upto = progress.log.end;
+  }
+  return runs;
 }
 
 /** Writes what the copy cannot learn from entries, because retention has removed them. */

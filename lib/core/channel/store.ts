@@ -19,16 +19,17 @@ import { type ChannelsOptions, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
 import { SlotState } from './slot.js';
 
-/** Heap bytes of a channel, a producer and an entry's address, with their places in lists and maps, at 1 message per channel. */
+/** Heap bytes of a channel, a producer, a deletion and an entry's address, with their places in lists and maps, at 1 message per channel. */
 const CHANNEL_BYTES = 420;
 const PRODUCER_BYTES = 90;
+const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
 const MESSAGES_ON_COPIES = 32;
 /** A user is heavy if the user's messages take more than this share of the memory for history. */
 const HEAVY_USER_SHARE = 1 / 8;
 
-export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt'> {
+export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices'> {
   isServed(slot: Slot): boolean;
   /** Readers of the channel miss entries that will not come. */
   onGap(channel: Channel, now: number): void;
@@ -53,8 +54,8 @@ export class ChannelStore {
   constructor(options: ChannelsOptions, ports: StorePorts) {
     this.options = options;
     this.#ports = ports;
-    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs);
-    this.deletions = new Deletions(this.entries, this.deduplicator);
+    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices);
+    this.deletions = new Deletions(this.entries, this.deduplicator, ports.slices);
   }
 
   // what is held
@@ -83,7 +84,11 @@ export class ChannelStore {
       producers: this.deduplicator.producers,
       removed: this.#removed,
       entryBytes: this.entries.heldBytes + this.#count * ADDRESS_BYTES,
-      indexBytes: channels * CHANNEL_BYTES + this.deduplicator.producers * PRODUCER_BYTES,
+      indexBytes:
+        channels * CHANNEL_BYTES +
+        this.deduplicator.producers * PRODUCER_BYTES +
+        this.deletions.count * DELETION_BYTES +
+        this.entries.idIndexBytes,
     };
   }
 
@@ -199,15 +204,22 @@ export class ChannelStore {
     const { log } = part;
     const { s, stamp, length } = entry;
     const { slot } = channel;
-    log.append(s, address);
+    log.append(s, stamp, address);
     const known = this.deduplicator.add(channel, entry, now);
     channel.insert(address, part, this.entries.at(address), this.entries, now);
     slot.raiseStamp(stamp);
     this.#count++;
     if (entry.hasUser) this.#userBytes.add(entry.user, length);
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    if (entry.isDeletion || channel.deletions.length > 0) this.deletions.onEntry(channel, address, askedAt);
+    if (channel.ids !== null || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
+    if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt);
     this.checkLimit(channel);
+  }
+
+  /** The entry as readers and copies may see it; valid until the next entry is read. */
+  entryAt(channel: Channel, address: number): EntryReader {
+    this.deletions.eraseIfCleared(channel, address);
+    return this.entries.at(address);
   }
 
   channelAt(address: number): Channel {
@@ -257,11 +269,13 @@ export class ChannelStore {
   /** Removes the oldest entry of the channel. */
   removeFirst(channel: Channel, reason: GapReason, now: number): void {
     const address = channel.at(0)!;
+    if (channel.hasDeletions) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
     const entry = this.entries.at(address);
     this.deduplicator.onEntryRemoved(channel, entry, now);
     if (entry.hasUser) this.#userBytes.add(entry.user, -entry.length);
     channel.removeFirst(part, entry, reason);
+    this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
     this.entries.remove(address);
     this.#count--;
@@ -292,7 +306,7 @@ export class ChannelStore {
     this.entries.clean((from, to) => {
       const channel = this.channelAt(to);
       this.entries.partAt(channel, to).log.setAddress(this.entries.sOf(to), to);
-      channel.replaceAddress(from, to);
+      channel.replaceAddress(from, to, this.entries.indexOfStamp(channel, this.entries.stampOf(to)));
     });
   }
 }

@@ -219,6 +219,11 @@ export class HistoryQueries {
       const result = this.#read(query.channel, nextRead(query), now);
       if (result === null && this.#ports.isShort()) readsOn = this.#end(query, TOO_FEW_NODES);
       else readsOn = this.#addResult(query, result, now);
+      // many deleted messages lie ahead, and other channels are served first
+      if (readsOn && result!.entries.length === 0 && result!.gap === null) {
+        query.retryAt = now;
+        break;
+      }
     }
     return query.bytes - bytesBefore;
   }

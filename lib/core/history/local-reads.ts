@@ -40,6 +40,9 @@ export interface ReadRequest {
 /** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
 const CLOCK_SPREAD_MS = 1_000;
 
+/** A read ends after this many entries that only move the position, such as deleted messages. */
+const SKIPPED_ENTRIES_MAX = 2_048;
+
 export class LocalReads {
   readonly #channels: Pick<Channels, 'isReadable'>;
   readonly #store: ChannelStore;
@@ -112,8 +115,9 @@ export class LocalReads {
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they exceed `bytesMax`. */
   #startOfLast(channel: Channel, end: number, limit: number, bytesMax: number): number {
+    const oldest = this.#indexOfClearing(channel);
     let start = end;
-    for (let bytes = 0, count = 0; start > 0 && count < limit; start--) {
+    for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
       const address = channel.at(start - 1)!;
       if (!this.#isVisible(channel, address)) continue;
       bytes += this.#store.entries.lengthOf(address);
@@ -121,6 +125,12 @@ export class LocalReads {
       count++;
     }
     return start;
+  }
+
+  /** All messages before this index are deleted. */
+  #indexOfClearing(channel: Channel): number {
+    const clearing = channel.deletionNaming(null);
+    return clearing === undefined ? 0 : this.#store.entries.indexOfStamp(channel, clearing.stamp);
   }
 
   /**
@@ -151,7 +161,7 @@ export class LocalReads {
     let afterGap = new Map(position);
     const reading = new Reading(this.#store, channel, position);
     let i = this.#startAfter(channel, position);
-    for (; i < channel.length && reading.entries.length < limit && reading.bytes < LIMITS.catchUpReadBytes; i++) {
+    for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
       if (reading.isAfterHole(i)) {
         // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
         if (reading.entries.length > 0) break;
@@ -193,20 +203,12 @@ export class LocalReads {
 
   /** The index of the first entry that the reader may not have. */
   #startAfter(channel: Channel, position: Position): number {
-    // goes back from the newest entry until it finds, in each log, one that the reader has, or the oldest one
-    const unseen = new Map<ChannelPart, number>();
-    for (const part of channel.parts) if (part.count > 0) unseen.set(part, part.count);
-    let i = channel.length;
-    while (i > 0 && unseen.size > 0) {
-      const entry = this.#store.entries.at(channel.at(--i)!);
-      for (const [part, count] of unseen) {
-        if (!entry.isOfLog(part.log.id)) continue;
-        if (count === 1 || entry.s <= lastEntryOf(position, part.log.id)) unseen.delete(part);
-        else unseen.set(part, count - 1);
-        break;
-      }
+    let index = channel.length;
+    for (const { log, deliveredUpTo } of channel.parts) {
+      const s = lastEntryOf(position, log.id);
+      if (s < deliveredUpTo) index = Math.min(index, this.#store.entries.around(channel, log, s).after);
     }
-    return i;
+    return index;
   }
 
   #startPosition(channel: Channel | undefined, after: StartWord, waitedMs: number, now: number): Position {
@@ -219,8 +221,9 @@ export class LocalReads {
   /** The index of the first of the newest `count` messages that an app would show. */
   #indexOfLast(channel: Channel, count: number): number {
     const { entries } = this.#store;
+    const oldest = this.#indexOfClearing(channel);
     let index = channel.length;
-    for (let left = count; index > 0 && left > 0; ) {
+    for (let left = count; index > oldest && left > 0; ) {
       const address = channel.at(--index)!;
       const { isEndWithoutContent, isErased, isDeletion } = entries.at(address);
       if (isEndWithoutContent || isErased || isDeletion) continue;
@@ -249,27 +252,26 @@ export class LocalReads {
    */
   #indexOf(channel: Channel, position: Position): number {
     const [message] = position;
+    const { entries } = this.#store;
     let covered = 0;
-    for (let i = channel.length - 1; i >= 0; i--) {
-      const entry = this.#store.entries.at(channel.at(i)!);
-      const { s } = entry;
-      if (s === message?.[1] && entry.isOfLog(message[0])) return i;
-      if (covered > 0) continue;
-      if (s <= lastEntryOf(position, this.#store.entries.partAt(channel, channel.at(i)!).log.id)) covered = i + 1;
+    for (const { log } of channel.parts) {
+      const isNamedFirst = log.id === message?.[0];
+      const s = isNamedFirst ? message[1] : lastEntryOf(position, log.id);
+      const { upTo } = entries.around(channel, log, s);
+      if (isNamedFirst && upTo >= 0 && entries.sOf(channel.at(upTo)!) === s) return upTo;
+      covered = Math.max(covered, upTo + 1);
     }
     return covered;
   }
 
   /** The position of a reader that has everything before this index. */
   #positionBefore(channel: Channel, index: number): Map<LogId, number> {
+    const { entries } = this.#store;
     const position = new Map<LogId, number>();
-    for (const { log, deliveredUpTo } of channel.parts) if (deliveredUpTo > 0) position.set(log.id, deliveredUpTo);
-    for (let i = channel.length - 1; i >= index; i--) {
-      const entry = this.#store.entries.at(channel.at(i)!);
-      const { log, deliveredUpTo } = this.#store.entries.partAt(channel, channel.at(i)!);
-      const s = Math.min(entry.previous, deliveredUpTo);
+    for (const { log, deliveredUpTo } of channel.parts) {
+      const next = entries.firstOf(channel, log, index);
+      const s = next === undefined ? deliveredUpTo : Math.min(entries.at(next).previous, deliveredUpTo);
       if (s > 0) position.set(log.id, s);
-      else position.delete(log.id);
     }
     return position;
   }
@@ -291,7 +293,8 @@ export class LocalReads {
 /** Collects the entries for one reader, and advances its position: the map `position` itself changes. */
 class Reading {
   readonly entries: Entry[] = [];
-  bytes = 0;
+  #bytes = 0;
+  #skipped = 0;
   readonly #store: ChannelStore;
   readonly #channel: Channel;
   readonly #position: Map<LogId, number>;
@@ -303,6 +306,10 @@ class Reading {
     this.#store = store;
     this.#channel = channel;
     this.#position = position;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX;
   }
 
   /** Entries between the last one that the reader has and the one at this index were removed. */
@@ -324,14 +331,13 @@ class Reading {
   add(index: number): void {
     const address = this.#channel.at(index)!;
     const { log, deliveredUpTo } = this.#partOf(index);
-    const entry = this.#store.entries.at(address);
-    const { s, seq, length, isErased } = entry;
+    const { s, seq, length, isErased } = this.#store.entryAt(this.#channel, address);
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
     const isDuplicate = this.#channel.hasDuplicates && this.#readerHas(address);
     this.#position.set(log.id, s);
     // a numbered entry is sent even if it was deleted, so that its publisher's numbers have no hole
-    if (isDuplicate || (isErased && seq === 0)) return;
-    this.bytes += length;
+    if (isDuplicate || (isErased && seq === 0)) return void this.#skipped++;
+    this.#bytes += length;
     if (this.#othersOf !== log.id) this.#others = othersIn(this.#position, log.id);
     this.#othersOf = log.id;
     this.entries.push(this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others));

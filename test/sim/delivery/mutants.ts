@@ -172,8 +172,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'the page before a message includes that message',
     edit: {
       file: 'core/history/local-reads',
-      find: 'if (s === message?.[1] && entry.isOfLog(message[0]))\n                return i;',
-      replace: 'if (s === message?.[1] && entry.isOfLog(message[0]))\n                return i + 1;',
+      find: 'return upTo;',
+      replace: 'return upTo + 1;',
     },
     scenarios: ['no-fault'],
     profiles: [],
