@@ -105,7 +105,8 @@ export interface ChannelStats {
   readonly underReplicated: number;
   /** Publishes that are not answered yet. */
   readonly inFlight: number;
-  readonly entryBytes: number;
+  /** The memory that history takes. */
+  readonly bytes: number;
   readonly channels: number;
   /** Publisher sessions. */
   readonly producers: number;
@@ -162,4 +163,6 @@ export interface NodePorts {
   /** Changes of members and tables. `describeEvent` turns an event into a log line. */
   onEvent(event: ClusterEvent): void;
   log(topic: string, text: string): void;
+  /** Something needs the operator's attention. */
+  warn?(text: string): void;
 }

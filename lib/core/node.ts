@@ -351,7 +351,7 @@ export class Core {
       copies: channels.copies,
       acks: channels.acks,
       moveRate: this.#parts.sessionMoves.perSecond,
-      historyBytes: this.channels.store.sizes.entryBytes,
+      historyBytes: this.channels.store.bytes,
       connections: this.sessions.admitted.size,
       wanted: this.#parts.load.wanted(this.#parts.directory.stayingNodes()),
     });

@@ -163,7 +163,7 @@ export class Parts {
   #loadMessage(now: number): Extract<RoutingMessage, { type: 'load' }> {
     const clients = this.sessions.admitted.size;
     const { cpu, traffic } = this.#ports.usage?.() ?? { cpu: 0, traffic: 0 };
-    const used = { clients, cpu, traffic, history: this.channels.store.sizes.entryBytes };
+    const used = { clients, cpu, traffic, history: this.channels.store.bytes };
     return { type: 'load', connections: clients, report: this.load.report(used, this.directory.liveNodes(), now) };
   }
 
@@ -192,7 +192,7 @@ export class Parts {
   #createChannels(isFirstNode: boolean): Channels {
     const ports = this.#ports;
     return new Channels(
-      this.#options.channels,
+      { ...this.#options.channels, slots: this.#options.table.slots },
       { id: this.#options.membership.id, generation: this.#options.membership.generation },
       {
         send: (to, message) => {
@@ -211,6 +211,7 @@ export class Parts {
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
         ownershipChanged: () => this.#core.ownershipChanged(),
         log: (topic, text) => ports.log(topic, text),
+        warn: (text) => ports.warn?.(text),
       },
     );
   }

@@ -44,30 +44,27 @@ export class Slices {
   }
 
   /** Does the first steps at once, so that work which is usually short has usually ended when this returns. */
-  start(work: Work, now = this.#now, budget = this.#costPerTurn * SHARE_OF_TURN): void {
-    this.#now = now;
-    for (let cost = 0; cost < budget; ) {
-      const step = work.next();
-      if (step.done === true) return;
-      cost += step.value;
-    }
-    this.add(work);
+  start(work: Work, budget = this.#costPerTurn * SHARE_OF_TURN): void {
+    if (!advance(work, budget).isDone) this.add(work);
   }
 
-  /** Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue. */
-  job(begin: () => Iterable<number, void>): () => void {
-    let isUnderWay = false;
+  /**
+   * Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue.
+   * With a `budget`, the function also does that much of the work at once, for work that must keep up with its input.
+   */
+  job(begin: () => Iterable<number, void>): (budget?: number) => void {
+    let current: Work | null = null;
     function* work(): Work {
       try {
         yield* begin();
       } finally {
-        isUnderWay = false;
+        current = null;
       }
     }
-    return () => {
-      if (isUnderWay) return;
-      isUnderWay = true;
-      this.add(work());
+    return (budget = 0) => {
+      if (current !== null) return void advance(current, budget);
+      current = work();
+      this.start(current, budget);
     };
   }
 
@@ -100,13 +97,18 @@ export class Slices {
   /** Returns the cost. */
   #runFirst(budget: number): number {
     const work = this.#queue.shift()!;
-    let cost = 0;
-    while (cost < budget) {
-      const step = work.next();
-      if (step.done === true) return cost + 1;
-      cost += step.value;
-    }
-    this.#queue.push(work);
+    const { cost, isDone } = advance(work, budget);
+    if (!isDone) this.#queue.push(work);
     return cost;
   }
+}
+
+function advance(work: Work, budget: number): { readonly cost: number; readonly isDone: boolean } {
+  let cost = 0;
+  while (cost < budget) {
+    const step = work.next();
+    if (step.done === true) return { cost: cost + 1, isDone: true };
+    cost += step.value;
+  }
+  return { cost, isDone: false };
 }

@@ -277,6 +277,7 @@ export class Node extends AppCalls {
         if (event.type === 'member') setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
       log: (topic, text) => this.#log(topic, text),
+      warn: (text) => this.#warnings.warn(text),
     };
   }
 

@@ -2,9 +2,10 @@
  * The bytes of a `push`, and of a record of the journal. They contain entries in the same form as in memory (entry-bytes.ts), and
  * between them two other kinds of parts, which begin with the same head.
  *
- *   run       head  slot  log 8  from  upto  count  [writer  generation]
+ *   run       head  slot  log 8  from  upto  count  [writer  generation]  [evicted]
  *             The next `count` entries are all that is left of this log from number `from` to `upto`.
  *             An entry that continues its log without a hole needs no run. In the journal, a run from 1 to 0 begins a log.
+ *             `evicted` takes the rest of the part, which readers of wire version 1 ignore.
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*
  *             Facts about entries that retention has removed: the channel's last entry in each log where it has none
  *             left, and for each producer (a user's publisher) the highest sequence number and stamp (a time, see
@@ -23,6 +24,7 @@ const RUN_BYTES_MAX = 128;
 const NAMES_BYTES_MAX = 1_024;
 /** A log and the number of its last entry. */
 const LOG_BYTES_MAX = 20;
+const NOTHING = new Uint8Array(0);
 
 export interface Run {
   readonly slot: Slot;
@@ -32,6 +34,8 @@ export interface Run {
   readonly count: number;
   /** The node that writes the log. It is sent once on each link, and null after that. */
   readonly writer: { readonly node: NodeId; readonly generation: Generation } | null;
+  /** Which channels of the slot have lost messages on a full node: see core/memory/evicted-names.ts. */
+  readonly evicted?: Uint8Array | undefined;
 }
 
 /** Retention has removed this publisher's messages up to this number, and all of the channel up to this stamp. */
@@ -60,8 +64,8 @@ export class PartWriter extends ByteWriter {
     return this.buffer;
   }
 
-  run({ slot, log, from, upto, count, writer }: Run): number {
-    const start = this.#open(RUN_BYTES_MAX);
+  run({ slot, log, from, upto, count, writer, evicted = NOTHING }: Run): number {
+    const start = this.#open(RUN_BYTES_MAX + evicted.length);
     this.uint(slot);
     this.logId(log);
     this.uint(from);
@@ -71,6 +75,8 @@ export class PartWriter extends ByteWriter {
       this.text(writer.node);
       this.uint(writer.generation);
     }
+    this.buffer.set(evicted, this.at);
+    this.at += evicted.length;
     return this.#close(start, PART.run | (writer === null ? 0 : HAS_WRITER));
   }
 
@@ -117,7 +123,10 @@ class PartReader extends ByteReader {
     const [from, upto, count] = [this.uint(), this.uint(), this.uint()];
     if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
     const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
-    return { slot, log, from, upto, count, writer };
+    const run = { slot, log, from, upto, count, writer };
+    const evicted: number[] = [];
+    while (!this.atEnd) evicted.push(this.byte());
+    return evicted.length === 0 ? run : { ...run, evicted: Uint8Array.from(evicted) };
   }
 
   removed(): Removed {

@@ -30,11 +30,10 @@ test('a node with too many channels forgets those with the oldest messages', asy
   }
   // `withEdit` runs a temporary copy of the code, in which the limit is only 80 channels
   const edit = { file: 'wire/limits', find: 'channelsMax: 1_000_000', replace: 'channelsMax: 80' };
-  type Module = typeof import('../../lib/core/channel/retention.js');
-  await withEdit(edit, 'lib/core/channel/retention', ({ Retention }: Module) => {
-    new Retention(store, { timeAt: (now) => now, isTimeKnown: () => true }).sweep(200, 0);
+  type Module = typeof import('../../lib/core/channel/eviction.js');
+  await withEdit(edit, 'lib/core/channel/eviction', ({ Eviction }: Module) => {
+    new Eviction(store, { slices: new Slices(() => undefined) }).keepUp(200);
   });
-  // a sweep removes channels until 95 % of the limit remain, so that the next sweeps need not remove any
-  t.is(store.sizes.channels, 76);
-  t.deepEqual([...store.channels].map(({ name }) => name).slice(0, 2), ['room:25', 'room:26']);
+  t.is(store.sizes.channels, 80);
+  t.deepEqual([...store.channels].map(({ name }) => name).slice(0, 2), ['room:21', 'room:22']);
 });

@@ -40,10 +40,11 @@ test('entries are found at their addresses, whatever was added, removed and move
           segments.remove(address);
           held.delete(address);
         }
-        segments.clean((from, to) => {
+        const onMoved = (from: number, to: number): void => {
           held.set(to, held.get(from)!);
           held.delete(from);
-        });
+        };
+        if (segments.isWasteful) Array.from(segments.clean(onMoved));
       });
       for (const [address, data] of held) {
         if (!segments.isHeld(address) || dataAt(segments, address) !== data) return false;
@@ -67,7 +68,7 @@ test('the memory of removed entries is reclaimed', (t) => {
   const onMoved = (from: number, to: number): void => {
     kept[kept.indexOf(from)] = to;
   };
-  while (segments.clean(onMoved));
+  while (segments.isWasteful) Array.from(segments.clean(onMoved));
   // every segment still held entries, so none was freed
   t.true(wastedBefore > 10_000_000);
   // `clean` stops when less than 1 MiB is wasted

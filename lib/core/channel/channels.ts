@@ -9,6 +9,7 @@ import type { Table } from '../table/types.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
 import { Delivery } from './delivery.js';
+import { Eviction } from './eviction.js';
 import { Journal } from './journal.js';
 import type { ChannelsOptions } from './options.js';
 import { Owner } from './owner.js';
@@ -23,6 +24,8 @@ import { Takeover } from './takeover.js';
 /** While publishes wait for their answers, they are checked for timeouts this often. */
 const TIMEOUT_CHECK_MS = 50;
 const RETENTION_INTERVAL_MS = 1_000;
+/** A sweep that costs more (../slices.ts) continues in slices. */
+const SWEEP_AT_ONCE_COST = 500;
 /** If `tick` comes this late, other nodes may have declared this one dead meanwhile. */
 const LATE_TIMER_MS = 1_000;
 /** Records of a backup have about this size, so that none blocks the event loop for long. */
@@ -39,6 +42,7 @@ export class Channels {
   readonly #sender: Sender;
   readonly #takeover: Takeover;
   readonly #retention: Retention;
+  readonly #eviction: Eviction;
   readonly #journal: Journal | null;
   /** When `tick` does each of these next; 0 before it first runs. */
   #timeoutCheckAt = 0;
@@ -60,6 +64,7 @@ export class Channels {
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#retention = new Retention(this.store, ports);
+    this.#eviction = new Eviction(this.store, ports);
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
@@ -73,11 +78,12 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
+      this.#eviction.keepUp(now);
     }
-    // the time since the last sweep is infinite, so that this one checks all channels
-    this.#retention.sweep(now, Number.POSITIVE_INFINITY);
+    // the time since the last sweep is so long that this one checks all channels
+    this.#retention.sweep(now, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
     this.#journal?.startRewrite(now);
-    const { entries: messages, channels, entryBytes: bytes } = this.store.sizes;
+    const { entries: messages, channels, bytes } = this.store.sizes;
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
     return { messages, channels, bytes, damaged };
   }
@@ -212,7 +218,8 @@ export class Channels {
     }
     if (now >= this.#retentionAt) {
       this.#retentionAt = now + RETENTION_INTERVAL_MS;
-      this.#retention.sweep(now, RETENTION_INTERVAL_MS);
+      this.#retention.sweep(now, RETENTION_INTERVAL_MS, SWEEP_AT_ONCE_COST);
+      this.#eviction.tick(now);
       this.store.tick(now);
       this.#takeover.forgetAwaited(now);
       if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
@@ -243,6 +250,7 @@ export class Channels {
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
+    this.#eviction.keepUp(now);
   }
 
   /** Everything that is held, as journal records for `restore`. The caller may read them over several turns. */

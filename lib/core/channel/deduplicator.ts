@@ -42,6 +42,10 @@ export class Deduplicator {
     return this.#producers;
   }
 
+  get heldIds(): number {
+    return this.#ids.heldCount;
+  }
+
   get forgottenSeenAt(): number {
     return this.#forgottenSeenAt;
   }

@@ -19,6 +19,8 @@ export interface ChannelRule {
 }
 
 export interface ChannelsOptions {
+  /** Number of slots in the table. */
+  readonly slots: number;
   /** Nodes that hold a slot, its owner included. */
   readonly copies: number;
   /** Nodes that must hold an entry, the owner included, before it is acknowledged and delivered. */
@@ -71,6 +73,7 @@ export interface ChannelsOptions {
 }
 
 export const CHANNELS_DEFAULTS: ChannelsOptions = {
+  slots: 16_384,
   copies: 3,
   acks: 2,
   whenShort: 'auto',

@@ -29,6 +29,8 @@ export interface ChannelsPorts {
   /** This node now serves the slots in `gained`, and no longer owns those in `lost`. */
   ownershipChanged(gained: readonly Slot[], lost: readonly Slot[], now: number): void;
   log(topic: string, text: string): void;
+  /** Tells the operator. */
+  warn?(text: string): void;
 }
 
 /** Storage that outlives the process. The next process passes the records to `Channels.restore`, in the order of `append`. */

@@ -102,9 +102,10 @@ export class Receiver {
     return null;
   }
 
-  #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer }: Run, now: number): void {
+  #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {
     if (this.#run !== null) malformed('a run within a run');
     if (peer !== null && !this.#copies.slotExists(number)) malformed('no such slot');
+    if (evicted !== undefined) this.#store.evictedNames.merge(number, evicted);
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
     if (log !== null && writer !== null) {

@@ -1,7 +1,7 @@
 /**
  * Removes the oldest messages of each channel that exceeds its limits for number, bytes or age. All nodes have them in the same
- * order, so all remove the same ones without telling each other. A node whose memory is full also removes the oldest messages
- * of all its channels. Empty channels are forgotten later.
+ * order, so all remove the same ones without telling each other. Empty channels are forgotten later. What a full node removes
+ * beyond that is decided in eviction.ts.
  */
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -14,91 +14,83 @@ import type { ChannelStore } from './store.js';
 const CHECK_ALL_MS = 60_000;
 /** A sweep checks at least this many channels, or all if there are fewer. */
 const SWEEP_CHANNELS_MIN = 1_000;
-/** When a node's memory is full, a sweep removes messages until only this share of it is used. */
-const TARGET_SHARE = 0.95;
+/** If more than this share of the memory is used, empty channels are forgotten early, so that they push out no messages. */
+const NEARLY_FULL_SHARE = 0.9;
+/** Costs (../slices.ts) of checking a channel, and of removing an entry. */
+const CHECK_COST = 1;
+const REMOVE_COST = 1;
+
+type Ports = Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown' | 'slices'>;
 
 export class Retention {
   readonly #store: ChannelStore;
-  readonly #ports: Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown'>;
+  readonly #ports: Ports;
+  readonly #sweep: (budget: number) => void;
   #uncheckedChannels: Iterator<Channel> | null = null;
+  /** How many more channels the sweep has to check, and the time for which it checks them. */
+  #channelsDue = 0;
+  #now = 0;
 
-  constructor(store: ChannelStore, ports: Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown'>) {
+  constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
     this.#ports = ports;
+    this.#sweep = ports.slices.job(() => this.#checkChannels());
   }
 
   /** Removes the oldest messages of channels that exceed their limits. */
   trim(now: number): void {
     for (const channel of this.#store.channelsOverLimit) {
-      while (this.#store.isOverLimit(channel) && this.#mayRemoveFirst(channel))
+      while (this.#store.isOverLimit(channel) && this.#store.mayRemoveFirst(channel))
         this.#store.removeFirst(channel, 'size', now);
       this.#store.checkLimit(channel);
     }
   }
 
-  /** Removes what has become too old. Checks only some channels each time, in proportion to the time since the last sweep. */
-  sweep(now: number, sinceLastMs: number): void {
-    const { channels } = this.#store.sizes;
+  /**
+   * Removes what has become too old. Checks only some channels each time, in proportion to the time since the last sweep.
+   * What exceeds the `budget` is done in slices.
+   */
+  sweep(now: number, sinceLastMs: number, budget: number): void {
+    this.#now = now;
+    this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.channelCount * sinceLastMs) / CHECK_ALL_MS);
+    this.#sweep(budget);
+  }
+
+  *#checkChannels(): Generator<number, void> {
     this.#uncheckedChannels ??= this.#store.channels[Symbol.iterator]();
-    for (let left = Math.max(SWEEP_CHANNELS_MIN, (channels * sinceLastMs) / CHECK_ALL_MS); left > 0; left--) {
+    for (; this.#channelsDue > 0; this.#channelsDue--) {
       const next = this.#uncheckedChannels.next();
       if (next.done === true) {
         this.#uncheckedChannels = null;
-        break;
+        this.#channelsDue = 0;
+        return;
       }
-      this.#removeExpired(next.value, now);
+      const channel = next.value;
+      while (this.#isFirstExpired(channel)) {
+        this.#store.removeFirst(channel, 'age', this.#now);
+        yield REMOVE_COST;
+      }
+      // eviction may have forgotten it meanwhile
+      if (this.#store.channel(channel.name) === channel) this.#forgetIfIdle(channel, this.#now);
+      yield CHECK_COST;
     }
-    this.#evict(now);
   }
 
-  #removeExpired(channel: Channel, now: number): void {
-    const { publisherTtlMs, emptyChannelTtlMs } = this.#store.options;
-    const stampMin = (this.#ports.timeAt(now) - channel.limits.ageMs) * STAMPS_PER_MS; // cluster time
-    for (let first = channel.at(0); first !== undefined && this.#ports.isTimeKnown(); first = channel.at(0)) {
-      if (this.#store.entries.stampOf(first) >= stampMin || !this.#mayRemoveFirst(channel)) break;
-      this.#store.removeFirst(channel, 'age', now);
-    }
-    this.#store.deduplicator.expireProducers(channel, now - publisherTtlMs);
-    const isIdle = channel.length === 0 && channel.producers.size === 0;
-    if (isIdle && now - channel.lastEntryAt >= emptyChannelTtlMs) this.#store.forgetChannel(channel);
+  #isFirstExpired(channel: Channel): boolean {
+    if (!this.#ports.isTimeKnown() || !this.#store.mayRemoveFirst(channel)) return false;
+    const stampMin = (this.#ports.timeAt(this.#now) - channel.limits.ageMs) * STAMPS_PER_MS; // cluster time
+    return this.#store.entries.stampOf(channel.at(0)!) < stampMin;
   }
 
-  /** The node that serves the channel keeps what it has not delivered, because readers and publishers wait for it. */
-  #mayRemoveFirst(channel: Channel): boolean {
-    const first = channel.at(0);
-    return first !== undefined && (!channel.slot.isServed || this.#store.entries.isDelivered(channel, first));
-  }
-
-  // a full node
-
-  /**
-   * Removes the oldest messages until the node has room again: first those of users whose messages take too much memory, then
-   * any, and finally empty channels. A message takes all earlier ones in its channel with it.
-   */
-  #evict(now: number): void {
-    if (this.#usesAtMost(1)) return;
+  #forgetIfIdle(channel: Channel, now: number): void {
     const store = this.#store;
-    for (const onlyHeavyUsers of [true, false]) {
-      for (const address of store.entries.oldestFirst()) {
-        if (this.#usesAtMost(TARGET_SHARE)) return;
-        if (!store.entries.isHeld(address)) continue;
-        const channel = store.channelAt(address);
-        if (onlyHeavyUsers && !store.isOfHeavyUser(address)) continue;
-        while (store.entries.isHeld(address) && this.#mayRemoveFirst(channel))
-          this.#store.removeFirst(channel, 'size', now);
-        if (channel.length === 0) store.forgetChannel(channel);
-      }
-    }
-    for (const channel of store.channels) {
-      if (this.#usesAtMost(TARGET_SHARE)) return;
-      if (channel.length === 0) store.forgetChannel(channel);
-    }
-  }
-
-  /** Whether messages and channels are within this share of their limits. */
-  #usesAtMost(share: number): boolean {
-    const { bytes, sizes, options } = this.#store;
-    return bytes <= options.historyBytesPerNode * share && sizes.channels <= LIMITS.channelsMax * share;
+    const { publisherTtlMs, emptyChannelTtlMs, historyBytesPerNode } = store.options;
+    store.deduplicator.expireProducers(channel, now - publisherTtlMs);
+    if (channel.length > 0 || channel.producers.size > 0) return;
+    const idleMs = now - channel.lastEntryAt;
+    if (idleMs >= emptyChannelTtlMs) store.forgetChannel(channel);
+    else if (idleMs >= CHECK_ALL_MS && store.bytes > historyBytesPerNode * NEARLY_FULL_SHARE)
+      store.evictChannel(channel);
   }
 
   // logs

@@ -66,10 +66,12 @@ export function copySlot(
   const hasHoles = numbers > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
+  let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
   for (const { progress, entries, upto } of runs) {
     const { log, next, knowsWriter } = progress;
     const writer = knowsWriter ? null : log.writer;
-    pieces.addRun({ slot: slot.number, log: log.id, from: next, upto, count: entries.length, writer });
+    pieces.addRun({ slot: slot.number, log: log.id, from: next, upto, count: entries.length, writer, evicted });
+    evicted = undefined;
     progress.onSentUpTo(upto);
     for (const { channel, address } of entries) {
       store.deletions.eraseIfCleared(channel, address);

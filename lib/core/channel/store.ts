@@ -8,6 +8,7 @@ import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { Contradiction, InvariantBroken } from '../errors.js';
+import { EvictedNames } from '../memory/evicted-names.js';
 import { UserBytes } from '../memory/user-bytes.js';
 import { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
@@ -24,10 +25,16 @@ const CHANNEL_BYTES = 420;
 const PRODUCER_BYTES = 90;
 const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
+/** The average of an id in `KnownIds`. */
+const ID_BYTES = 18;
 /** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
 const MESSAGES_ON_COPIES = 32;
 /** A user is heavy if the user's messages take more than this share of the memory for history. */
 const HEAVY_USER_SHARE = 1 / 8;
+/** Each of the two filters of `EvictedNames` takes this share of the memory for history, in addition to it. */
+const EVICTED_NAMES_SHARE = 1 / 64;
+/** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
+const EVICTED_KEPT_MS_MIN = 3_600_000;
 
 export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices'> {
   isServed(slot: Slot): boolean;
@@ -40,20 +47,24 @@ export class ChannelStore {
   readonly entries = new Entries();
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
+  readonly userBytes: UserBytes;
+  readonly evictedNames: EvictedNames;
   readonly #ports: StorePorts;
   readonly #slots = new Map<Slot, SlotState>();
   readonly #channels = new Map<string, Channel>();
   /** The last number in each forgotten log, by slot and log, so that no search is needed if a reader's position names the log. */
   readonly #forgotten = new Map<string, number>();
   readonly #reader = new EntryReader();
-  readonly #userBytes = new UserBytes();
   #count = 0;
   #removed = 0;
+  #addedBytes = 0;
   #overLimit = new Set<Channel>();
 
   constructor(options: ChannelsOptions, ports: StorePorts) {
     this.options = options;
     this.#ports = ports;
+    this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
+    this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices);
     this.deletions = new Deletions(this.entries, this.deduplicator, ports.slices);
   }
@@ -77,25 +88,25 @@ export class ChannelStore {
   }
 
   get sizes() {
-    const { size: channels } = this.#channels;
-    return {
-      channels,
-      entries: this.#count,
-      producers: this.deduplicator.producers,
-      removed: this.#removed,
-      entryBytes: this.entries.heldBytes + this.#count * ADDRESS_BYTES,
-      indexBytes:
-        channels * CHANNEL_BYTES +
-        this.deduplicator.producers * PRODUCER_BYTES +
-        this.deletions.count * DELETION_BYTES +
-        this.entries.idIndexBytes,
-    };
+    const { channelCount: channels, bytes } = this;
+    return { channels, entries: this.#count, producers: this.deduplicator.producers, removed: this.#removed, bytes };
   }
 
-  /** Memory that the entries, channels and producers take. */
+  get channelCount(): number {
+    return this.#channels.size;
+  }
+
+  /** The memory that history takes. Eviction, the metric and the number of wanted nodes all use this measure. */
   get bytes(): number {
-    const { entryBytes, indexBytes } = this.sizes;
-    return entryBytes + indexBytes;
+    const { entries, deduplicator, deletions } = this;
+    const ofEntries = entries.heldBytes + this.#count * ADDRESS_BYTES + entries.idIndexBytes;
+    const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
+    return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + this.#channels.size * CHANNEL_BYTES;
+  }
+
+  /** Roughly how much memory all entries and channels have taken that were ever added. */
+  get addedBytes(): number {
+    return this.#addedBytes;
   }
 
   channel(name: string): Channel | undefined {
@@ -130,6 +141,7 @@ export class ChannelStore {
     const channel = new Channel(name, slot, ruleOf(this.options, name).history, now);
     this.#channels.set(name, channel);
     slot.addChannel(channel);
+    this.#addedBytes += CHANNEL_BYTES;
     return channel;
   }
 
@@ -160,7 +172,8 @@ export class ChannelStore {
     this.#freeIdsIfCleared(channel, stamp);
     const segment = this.entries.segmentWithRoom(roomFor(unplaced));
     const start = segment.end;
-    const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst: channel.isNew };
+    const isFirst = channel.isNew && !this.evictedNames.has(slot.number, channel.name);
+    const place = { slot: slot.number, log: log.id, s, previous: part.last, stamp, isFirst };
     const end = placeEntry(segment.buffer, start, unplaced, place);
     const address = this.entries.addWritten(segment, end);
     this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
@@ -209,7 +222,8 @@ export class ChannelStore {
     channel.insert(address, part, this.entries.at(address), this.entries, now);
     slot.raiseStamp(stamp);
     this.#count++;
-    if (entry.hasUser) this.#userBytes.add(entry.user, length);
+    if (entry.hasUser) this.userBytes.add(entry.user, length);
+    this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
     if (channel.ids !== null || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt);
@@ -226,12 +240,6 @@ export class ChannelStore {
     // the channel exists, so the time 0 is not used
     const entry = this.entries.at(address);
     return this.#channelOf(this.slot(entry.slot), entry, 0);
-  }
-
-  /** Whether the messages of the user who published this entry take too much memory. */
-  isOfHeavyUser(address: number): boolean {
-    const { user } = this.entries.at(address);
-    return user !== '' && this.#userBytes.of(user) > this.options.historyBytesPerNode * HEAVY_USER_SHARE;
   }
 
   #channelOf(slot: SlotState, entry: EntryReader, now: number): Channel {
@@ -266,6 +274,12 @@ export class ChannelStore {
     return this.#overLimit;
   }
 
+  /** The node that serves the channel keeps what it has not delivered, because readers and publishers wait for it. */
+  mayRemoveFirst(channel: Channel): boolean {
+    const first = channel.at(0);
+    return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
+  }
+
   /** Removes the oldest entry of the channel. */
   removeFirst(channel: Channel, reason: GapReason, now: number): void {
     const address = channel.at(0)!;
@@ -273,7 +287,7 @@ export class ChannelStore {
     const part = this.entries.partAt(channel, address);
     const entry = this.entries.at(address);
     this.deduplicator.onEntryRemoved(channel, entry, now);
-    if (entry.hasUser) this.#userBytes.add(entry.user, -entry.length);
+    if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     channel.removeFirst(part, entry, reason);
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
@@ -294,16 +308,29 @@ export class ChannelStore {
     this.#overLimit.delete(channel);
   }
 
+  /** Forgets an empty channel before its time, but not that it has existed. */
+  evictChannel(channel: Channel): void {
+    this.evictedNames.add(channel.slot.number, channel.name);
+    this.forgetChannel(channel);
+  }
+
   forgetLog(log: SlotLog): void {
     log.slot.removeLog(log);
     this.#forgotten.set(`${log.slot.number} ${log.id}`, log.end);
     if (this.#forgotten.size > LIMITS.forgottenLogsMax) this.#forgotten.delete(this.#forgotten.keys().next().value!);
   }
 
-  /** Forgets old ids, and frees the memory of removed entries, which moves others to new addresses. */
+  /** Forgets old ids, and channels that were evicted long ago. */
   tick(now: number): void {
     this.deduplicator.tick(now);
-    this.entries.clean((from, to) => {
+    const { history, rules } = this.options;
+    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, history.ageMs, ...rules.map((rule) => rule.history.ageMs));
+    this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
+  }
+
+  /** Frees the memory of removed entries, which moves others to new addresses. Yields after each. */
+  cleanSegment(): Iterable<void> {
+    return this.entries.clean((from, to) => {
       const channel = this.channelAt(to);
       this.entries.partAt(channel, to).log.setAddress(this.entries.sOf(to), to);
       channel.replaceAddress(from, to, this.entries.indexOfStamp(channel, this.entries.stampOf(to)));

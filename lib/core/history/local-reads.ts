@@ -8,7 +8,15 @@ import type { GapReason } from '../../wire/client.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { EMPTY_POSITION, lastEntryOf, othersIn, type Position, shortened } from '../../wire/position.js';
+import {
+  EMPTY_POSITION,
+  lastEntryOf,
+  lostName,
+  othersIn,
+  type Position,
+  readUpTo,
+  shortened,
+} from '../../wire/position.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelPart } from '../channel/channel-part.js';
 import type { Channels } from '../channel/channels.js';
@@ -42,6 +50,9 @@ const CLOCK_SPREAD_MS = 1_000;
 
 /** A read ends after this many entries that only move the position, such as deleted messages. */
 const SKIPPED_ENTRIES_MAX = 2_048;
+
+/** Stands for the unknown logs of an evicted channel in a position that would be empty, so that its reader gets one gap only. */
+const EVICTED_LOG = lostName('evicted_' as LogId);
 
 export class LocalReads {
   readonly #channels: Pick<Channels, 'isReadable'>;
@@ -94,9 +105,11 @@ export class LocalReads {
       for (let i = start; i < end; i++) reading.add(i);
       entries = reading.entries;
     }
-    const lacksOlder = start === 0 && entries.length < limit && this.#mayHaveLostHistory(this.#slotOf(name));
+    const wantsOlder = start === 0 && entries.length < limit;
+    let reason: GapReason | null = wantsOlder && this.#mayHaveLostHistory(this.#slotOf(name)) ? 'lost' : null;
+    if (wantsOlder && this.#wasEvicted(name, channel)) reason ??= 'size';
     return {
-      gap: lacksOlder ? { reason: 'lost', position } : null,
+      gap: reason === null ? null : { reason, position },
       entries,
       position,
       complete: true,
@@ -111,6 +124,11 @@ export class LocalReads {
 
   #mayHaveLostHistory(slot: Slot): boolean {
     return this.#copies.hasLostHolders(slot, this.#store.findSlot(slot)?.logs ?? []);
+  }
+
+  /** Whether a full node may have removed the channel's beginning. */
+  #wasEvicted(name: string, channel: Channel | undefined): boolean {
+    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(channel);
   }
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they exceed `bytesMax`. */
@@ -140,12 +158,7 @@ export class LocalReads {
   read(name: string, { after, limit, waitedMs = 0 }: ReadRequest, now: number): ReadResult | null {
     if (!this.#channels.isReadable(name)) return null;
     const channel = this.#store.channel(name);
-    if (typeof after === 'string' && after !== 'start') {
-      const position = this.#startPosition(channel, after, waitedMs, now);
-      const lacksOlder = after !== 'now' && position.size === 0 && this.#mayHaveLostHistory(this.#slotOf(name));
-      const gap: Gap | null = lacksOlder ? { reason: 'lost', position } : null;
-      return { gap, entries: [], position, complete: after === 'now', isSearching: false };
-    }
+    if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
     const from = after === 'start' ? EMPTY_POSITION : after;
     const slot = this.#slotOf(name);
     const check = this.#lostLogs.check(channel, slot, from, now);
@@ -153,6 +166,7 @@ export class LocalReads {
     const { position, isSearching } = check;
     let reason = check.reason ?? this.#skipRemoved(channel, slot, position);
     if (from.size === 0 && this.#hasFirstMessage(channel)) reason = null;
+    if (this.#wasEvicted(name, channel) && this.#skipEvicted(channel, slot, position)) reason ??= 'size';
     if (after === 'start' && this.#mayHaveLostHistory(slot)) reason ??= 'lost';
     if (channel === undefined) {
       const gap = reason === null ? null : { reason, position };
@@ -174,6 +188,21 @@ export class LocalReads {
     if (complete) reading.skipToEnd();
     const gap = reason === null ? null : { reason, position: shortened(afterGap) };
     return { gap, entries: reading.entries, position: shortened(position), complete, isSearching };
+  }
+
+  #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
+    const channel = this.#store.channel(name);
+    let position = this.#startPosition(channel, after, waitedMs, now);
+    let gap: Gap | null = null;
+    if (after !== 'now' && position.size === 0 && this.#mayHaveLostHistory(this.#slotOf(name))) {
+      gap = { reason: 'lost', position };
+    } else if (after !== 'now' && (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name, channel)) {
+      const skipped = new Map(position);
+      this.#skipEvicted(channel, this.#slotOf(name), skipped);
+      position = skipped;
+      gap = { reason: 'size', position };
+    }
+    return { gap, entries: [], position, complete: after === 'now', isSearching: false };
   }
 
   /** The channel still has its first message, so whatever is missing from its logs belonged to other channels. */
@@ -199,6 +228,20 @@ export class LocalReads {
       reason ??= channel!.removalReason;
     }
     return reason;
+  }
+
+  /** For an evicted channel: moves the position past logs in which it may have had entries. Returns whether there are any. */
+  #skipEvicted(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
+    const logs = this.#store.findSlot(slot)?.logs ?? [];
+    const named = logs.filter(({ id }) => position.has(id));
+    // this node has not forgotten the channel since the reader was here
+    if (named.some((log) => channel?.findPart(log) !== undefined)) return false;
+    const { size } = position;
+    const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
+    for (const { id, forgottenUpTo, lastStamp } of logs)
+      if (forgottenUpTo > 0 && lastStamp >= since && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
+    if (position.size === 0) position.set(EVICTED_LOG, 1);
+    return position.size > size;
   }
 
   /** The index of the first entry that the reader may not have. */

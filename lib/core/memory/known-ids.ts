@@ -118,6 +118,11 @@ export class KnownIds {
   /** When the current period began. */
   #since = 0;
 
+  /** Number of ids of messages in history. */
+  get heldCount(): number {
+    return this.#held.size;
+  }
+
   has(hash: number): boolean {
     return this.#held.has(hash) || this.#removed.has(hash);
   }

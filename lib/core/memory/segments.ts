@@ -26,7 +26,7 @@ const SEGMENT_BYTES = 256 * 1024;
  * must stay small, because V8 frees removed segments only after it has marked its heap.
  */
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
-/** Space of removed entries is reclaimed when it is more than this, and more than a quarter of the total. */
+/** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
 const WASTED_BYTES_MIN = 1024 * 1024;
 
 export interface Segment {
@@ -48,6 +48,8 @@ export class Segments {
   #openForMoved: Segment | null = null;
   readonly #reader = new EntryReader();
   #bytes = 0;
+  /** Bytes of all entries in the segments, removed ones included. */
+  #writtenBytes = 0;
   #heldBytes = 0;
 
   constructor() {
@@ -62,6 +64,18 @@ export class Segments {
   /** Bytes of all segments. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** Bytes of removed entries that cannot be freed, because their segments hold others. */
+  get wastedBytes(): number {
+    const open = this.#open.end - this.#open.heldBytes;
+    const openForMoved = (this.#openForMoved?.end ?? 0) - (this.#openForMoved?.heldBytes ?? 0);
+    return this.#writtenBytes - this.#heldBytes - open - openForMoved;
+  }
+
+  /** Whether `clean` is worth its time. */
+  get isWasteful(): boolean {
+    return this.wastedBytes > Math.max(WASTED_BYTES_MIN, this.#heldBytes / 4);
   }
 
   /** A segment with room for `bytes` more after its `end`. */
@@ -80,6 +94,7 @@ export class Segments {
     segment.end = end;
     segment.heldBytes += end - start;
     this.#heldBytes += end - start;
+    this.#writtenBytes += end - start;
     return segment.number * ADDRESSES_PER_SEGMENT + start;
   }
 
@@ -138,36 +153,47 @@ export class Segments {
     if (segment.heldBytes === 0 && segment !== this.#open && segment !== this.#openForMoved) this.#free(segment);
   }
 
-  /** Addresses of held entries, roughly in the order in which they came. */
-  *oldestFirst(): Iterable<number> {
-    const byAge = this.#segments.filter((segment) => segment !== null && segment.heldBytes > 0) as Segment[];
-    byAge.sort((a, b) => stampAt(a.buffer, 0) - stampAt(b.buffer, 0));
-    for (const { buffer, number, end } of byAge) {
-      for (let at = 0; at < end; at += lengthAt(buffer, at))
-        if (!isRemovedAt(buffer, at)) yield number * ADDRESSES_PER_SEGMENT + at;
+  /** Addresses of held entries, roughly in the order in which they came. Entries may be added and removed meanwhile. */
+  *oldestFirst(): Generator<number> {
+    for (let next = this.#nextOldest(0, -1); next !== null; next = this.#nextOldest(next.stamp, next.number))
+      yield* this.#addressesIn(next.number);
+  }
+
+  /** The segment that follows this one, if they are ordered by the stamp of their first entry, and then by number. */
+  #nextOldest(afterStamp: number, afterNumber: number): { readonly stamp: number; readonly number: number } | null {
+    let oldest: { stamp: number; number: number } | null = null;
+    for (const segment of this.#segments) {
+      if (segment === null || segment.heldBytes === 0) continue;
+      const stamp = stampAt(segment.buffer, 0);
+      const follows = stamp > afterStamp || (stamp === afterStamp && segment.number > afterNumber);
+      if (follows && (oldest === null || stamp < oldest.stamp)) oldest = { stamp, number: segment.number };
+    }
+    return oldest;
+  }
+
+  /** Holds no reference to the segment between two entries, so that its memory can be freed. */
+  *#addressesIn(number: number): Generator<number> {
+    const start = number * ADDRESSES_PER_SEGMENT;
+    for (let address = start; address - start < (this.segmentOf(start)?.end ?? 0); ) {
+      const length = this.lengthOf(address);
+      if (this.isHeld(address)) yield address;
+      address += length;
     }
   }
 
-  /** If much space is wasted, frees the emptiest segment by moving its entries. Returns true if there may be more to do. */
-  clean(onMoved: (from: number, to: number) => void): boolean {
-    const wasted = this.#bytes - this.#heldBytes;
-    if (wasted < WASTED_BYTES_MIN || wasted < this.#bytes / 4) return false;
+  /** Frees the emptiest segment by moving its entries. Yields after each. */
+  *clean(onMoved: (from: number, to: number) => void): Generator<void> {
     let emptiest: Segment | null = null;
     for (const segment of this.#segments) {
       if (segment === null || segment === this.#open || segment === this.#openForMoved) continue;
       if (emptiest === null || segment.heldBytes / segment.end < emptiest.heldBytes / emptiest.end) emptiest = segment;
     }
-    // moving the entries of a nearly full segment would free too little
-    if (emptiest === null || emptiest.heldBytes > emptiest.end * 0.9) return false;
-    const { buffer, end, number } = emptiest;
-    for (let at = 0; at < end; at += lengthAt(buffer, at)) {
-      if (isRemovedAt(buffer, at)) continue;
-      const to = this.#move(buffer, at);
-      onMoved(number * ADDRESSES_PER_SEGMENT + at, to);
+    if (emptiest === null) return;
+    for (const from of this.#addressesIn(emptiest.number)) {
+      onMoved(from, this.#move(emptiest.buffer, offsetOf(from)));
+      this.remove(from);
+      yield;
     }
-    this.#heldBytes -= emptiest.heldBytes;
-    this.#free(emptiest);
-    return true;
   }
 
   #move(from: Buffer, start: number): number {
@@ -199,6 +225,7 @@ export class Segments {
   #free(segment: Segment): void {
     this.#segments[segment.number - this.#firstNumber] = null;
     this.#bytes -= segment.buffer.length;
+    this.#writtenBytes -= segment.end;
     while (this.#segments.length > 0 && this.#segments[0] === null) {
       this.#segments.shift();
       this.#firstNumber++;

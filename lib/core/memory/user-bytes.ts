@@ -1,6 +1,6 @@
 /**
- * How many bytes of this node's history each user published, in constant memory. Users share counters, so a figure may be too
- * high, by about the bytes of all users divided by the number of counters.
+ * Finds the users whose messages take too much of this node's history, in constant memory. Users share counters, so a figure
+ * may be too high, by about the bytes of all users divided by the number of counters.
  */
 import { hash32 } from '../../wire/slot.js';
 
@@ -8,13 +8,35 @@ const COUNTERS = 1_024;
 
 export class UserBytes {
   readonly #bytes = new Float64Array(COUNTERS);
+  readonly #heavy = new Set<number>();
+  readonly #bytesMax: number;
+
+  /** A user with more than `bytesMax` is heavy. */
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** The number of the user's counter; −1 for the app itself. */
+  keyOf(user: string): number {
+    return user === '' ? -1 : hash32(user) % COUNTERS;
+  }
 
   /** `bytes` is negative when an entry is removed. */
   add(user: string, bytes: number): void {
-    this.#bytes[hash32(user) % COUNTERS]! += bytes;
+    const key = this.keyOf(user);
+    const wasHeavy = this.isHeavy(key);
+    this.#bytes[key]! += bytes;
+    if (this.isHeavy(key) === wasHeavy) return;
+    if (wasHeavy) this.#heavy.delete(key);
+    else this.#heavy.add(key);
   }
 
-  of(user: string): number {
-    return this.#bytes[hash32(user) % COUNTERS]!;
+  isHeavy(key: number): boolean {
+    return this.#bytes[key]! > this.#bytesMax;
+  }
+
+  /** Their keys, the heaviest first. */
+  heavyUsers(): number[] {
+    return [...this.#heavy].sort((a, b) => this.#bytes[b]! - this.#bytes[a]!);
   }
 }

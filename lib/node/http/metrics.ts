@@ -44,7 +44,7 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
     'underReplicated',
   ],
   ['halod_publishes_in_flight', 'Publishes that this node received as owner and has not answered yet', 'inFlight'],
-  ['halod_history_bytes', 'Memory that messages take, copies for other nodes included', 'entryBytes'],
+  ['halod_history_bytes', 'Memory that history takes, as --history-memory counts it, copies included', 'bytes'],
   ['halod_history_channels', 'Channels in memory', 'channels'],
   ['halod_publishers', 'Publisher sessions in memory', 'producers'],
   ['halod_committed_total', 'Messages committed in slots of this node', 'committed'],

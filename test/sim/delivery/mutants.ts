@@ -251,8 +251,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'retention removes messages that are not delivered yet',
     edit: {
-      file: 'core/channel/retention',
-      find: '&& (!channel.slot.isServed || this.#store.entries.isDelivered(channel, first))',
+      file: 'core/channel/store',
+      find: '&& (!channel.slot.isServed || this.entries.isDelivered(channel, first))',
       replace: '',
     },
     profiles: ['short-history'],

@@ -1,0 +1,138 @@
+/**
+ * Keeps history within the node's memory. A full node removes its oldest messages, whatever their channels may keep, and a
+ * node with much unused space between its entries moves them together. Each turn does as much of this as its new messages
+ * have made necessary, so no backlog builds up; anything beyond that runs in slices.
+ */
+import { LIMITS } from '../../wire/limits.js';
+import type { ChannelsPorts } from './ports.js';
+import type { ChannelStore } from './store.js';
+
+/** Costs (../slices.ts) of looking at an entry, and of removing or moving one. */
+const VISIT_COST = 0.2;
+const REMOVE_COST = 2;
+/** What a turn may spend at once for each byte that it has added: enough to remove as many bytes of the shortest entries. */
+const COST_PER_ADDED_BYTE = 1 / 16;
+/** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
+const WASTED_SHARE_MAX = 1 / 4;
+const WARNING_INTERVAL_MS = 10 * 60_000;
+
+type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
+
+export class Eviction {
+  readonly #store: ChannelStore;
+  readonly #ports: Ports;
+  readonly #makeRoom: (budget: number) => void;
+  readonly #compact: (budget: number) => void;
+  /** Where the search for the oldest entry continues: of any user (null), and of each heavy user. */
+  readonly #cursors = new Map<number | null, Iterator<number>>();
+  /** The node was still full when nothing more could be removed. It tries again at the next `tick`. */
+  #isStuck = false;
+  /** `ChannelStore.addedBytes` at the end of the previous turn. */
+  #addedBytes = 0;
+  #now = 0;
+  #warnAt = 0;
+
+  constructor(store: ChannelStore, ports: Ports) {
+    this.#store = store;
+    this.#ports = ports;
+    this.#makeRoom = ports.slices.job(() => this.#evict());
+    this.#compact = ports.slices.job(() => this.#moveTogether());
+  }
+
+  /** Call it at the end of each turn that may have added something. */
+  keepUp(now: number): void {
+    const { addedBytes } = this.#store;
+    const budget = (addedBytes - this.#addedBytes) * COST_PER_ADDED_BYTE;
+    this.#addedBytes = addedBytes;
+    this.#now = now;
+    if (this.#isFull && !this.#isStuck) this.#makeRoom(budget);
+    if (this.#wastesTooMuch) this.#compact(budget);
+  }
+
+  /** Call it about once a second. */
+  tick(now: number): void {
+    this.#isStuck = false;
+    // the search begins again, because it has passed entries that could not be removed yet, or were moved
+    this.#cursors.delete(null);
+    this.keepUp(now);
+    if (this.#store.entries.isWasteful) this.#compact(0);
+  }
+
+  get #isFull(): boolean {
+    const { bytes, channelCount, options } = this.#store;
+    return bytes > options.historyBytesPerNode || channelCount > LIMITS.channelsMax;
+  }
+
+  get #wastesTooMuch(): boolean {
+    const { entries, options } = this.#store;
+    return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
+  }
+
+  /** Removes first the messages of users who take too much memory, then any, and finally empty channels. */
+  *#evict(): Generator<number, void> {
+    const { userBytes } = this.#store;
+    this.#warn();
+    for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
+    yield* this.#evictOldest(null);
+    for (const channel of this.#store.channels) {
+      if (!this.#isFull) return;
+      if (channel.length === 0) this.#store.evictChannel(channel);
+      yield REMOVE_COST;
+    }
+    this.#isStuck = this.#isFull;
+  }
+
+  /** A message takes all earlier ones in its channel with it. */
+  *#evictOldest(user: number | null): Generator<number, void> {
+    const store = this.#store;
+    const { entries, userBytes } = store;
+    while (this.#isFull && (user === null || userBytes.isHeavy(user))) {
+      const address = this.#nextAddress(user);
+      if (address === undefined) return;
+      if (user !== null && userBytes.keyOf(entries.at(address).user) !== user) {
+        yield VISIT_COST;
+        continue;
+      }
+      const channel = store.channelAt(address);
+      while (entries.isHeld(address) && store.mayRemoveFirst(channel)) {
+        store.evictedNames.add(channel.slot.number, channel.name);
+        store.removeFirst(channel, 'size', this.#now);
+        if (channel.length === 0) store.forgetChannel(channel);
+        yield REMOVE_COST;
+      }
+      yield VISIT_COST;
+    }
+  }
+
+  #nextAddress(user: number | null): number | undefined {
+    const cursor = this.#cursors.get(user) ?? this.#store.entries.oldestFirst();
+    const next = cursor.next();
+    if (next.done === true) this.#cursors.delete(user);
+    else this.#cursors.set(user, cursor);
+    return next.value;
+  }
+
+  #warn(): void {
+    if (this.#now < this.#warnAt) return;
+    this.#warnAt = this.#now + WARNING_INTERVAL_MS;
+    const { channelCount, options } = this.#store;
+    const [cause, remedy] =
+      channelCount > LIMITS.channelsMax
+        ? [`this node holds ${LIMITS.channelsMax} channels, the most that it can`, 'add nodes']
+        : [
+            `--history-memory (${Math.round(options.historyBytesPerNode / 2 ** 20)} MiB) is full`,
+            'raise it, add nodes',
+          ];
+    this.#ports.warn?.(
+      `${cause}, so the oldest messages are deleted early and their readers get gaps; ${remedy}, or keep less history`,
+    );
+  }
+
+  /** Frees one segment, and more while too much space is wasted. */
+  *#moveTogether(): Generator<number, void> {
+    do {
+      for (const _ of this.#store.cleanSegment()) yield REMOVE_COST;
+      yield REMOVE_COST;
+    } while (this.#wastesTooMuch);
+  }
+}
