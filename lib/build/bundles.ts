@@ -4,17 +4,20 @@
  */
 import { existsSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { build } from 'esbuild';
+import { basename, join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
 import { internalNames } from './internal-names.js';
 
 /** Takes the compiled modules in `out`, and writes beside them. */
 export async function writeBundles(out: string): Promise<void> {
   const lib = join(out, 'lib');
+  const entry = resolve(lib, 'client/browser.js');
   const client = {
-    entryPoints: [join(lib, 'client/browser.js')],
+    entryPoints: [entry],
     bundle: true,
     mangleProps: internalNames(),
+    plugins: [await forPages(lib, entry)],
   };
   const outdir = join(lib, 'client/minified');
   // the names of chunks change with their content
@@ -38,6 +41,37 @@ export async function writeBundles(out: string): Promise<void> {
     format: 'cjs',
     external: ['react', 'halod'],
   });
+}
+
+/** Tables of numbers, and their modules. A minifier keeps the whole of such a table, and a look-up wherever it is used. */
+const TABLES = {
+  CLIENT_LIMITS: 'client/core/limits.js',
+  CLOSE: 'wire/errors.js',
+  PUBLIC_LIMITS: 'wire/public-limits.js',
+};
+const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g');
+
+/**
+ * Saves a page 0.6 kB after gzip. It writes the numbers of `TABLES` where they are used. And each module that is loaded on use
+ * imports the entry, so that all else stays in one file: bundlers put shared code into files of its own, which compress worse.
+ */
+async function forPages(lib: string, entry: string): Promise<Plugin> {
+  const modules = await Promise.all(Object.values(TABLES).map((file) => import(pathToFileURL(join(lib, file)).href)));
+  const tables = Object.assign({}, ...modules) as Record<string, Record<string, number>>;
+  const loadedOnUse = new Set<string>();
+  return {
+    name: 'for-pages',
+    setup(bundler) {
+      bundler.onResolve({ filter: /^\./ }, ({ kind, resolveDir, path }) => {
+        if (kind === 'dynamic-import') loadedOnUse.add(resolve(resolveDir, path));
+        return undefined;
+      });
+      bundler.onLoad({ filter: /\.js$/ }, async ({ path }) => {
+        const code = (await readFile(path, 'utf8')).replace(LOOK_UP, (_, table, name) => `(${tables[table]![name]})`);
+        return { contents: loadedOnUse.has(path) ? `import ${JSON.stringify(entry)};\n${code}` : code };
+      });
+    },
+  };
 }
 
 /** Writes an `index.d.cts` for each entry. It only refers to the declarations of the module, so both have the same types. */

@@ -1,8 +1,10 @@
 /** How many bytes of the client a web page loads, after a bundler has minified it and a server has compressed it. */
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { build } from 'esbuild';
+import { internalNames } from '../../lib/build/internal-names.js';
 import { ROOT } from '../architecture/sources.js';
 
 interface Sizes {
@@ -63,4 +65,17 @@ test('the React hooks add less than 2 kB', async (t) => {
   const withHooks = await sizesOf(`${CLIENT} export * from 'halod/react';`);
   t.log(`${withHooks.first - client.first} bytes`);
   t.true(withHooks.first - client.first < 2_000);
+});
+
+test('no public name is shortened', async (t) => {
+  const lines = (await readFile(join(ROOT, 'test/compat/public.txt'), 'utf8')).split('\n');
+  const names = new Set(
+    lines.filter((line) => !/^export halod(?: |\/(?!client))/.test(line)).flatMap((line) => line.match(/\w+/g) ?? []),
+  );
+  const internal = internalNames();
+  t.regex('resumeAfter', internal);
+  t.deepEqual(
+    [...names].filter((name) => internal.test(name)),
+    [],
+  );
 });

@@ -6,6 +6,7 @@
 import type { Data, PublishOutcome } from '../../wire/client.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { MessageKind } from '../../wire/message-kind.js';
+import { ceilingMs } from './backoff.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
@@ -245,13 +246,11 @@ export class PublishSender {
   /** The delay grows with each attempt, except after `order`: then only an earlier message is missing, which will soon arrive. */
   #delay(queue: PublishQueue, now: number, code?: ErrorCode): void {
     if (queue.retryAt > now) return;
-    const { orderRetryMs, retryBaseMs, retryCapMs } = CLIENT_LIMITS;
     const random = this.#ports.random.next();
-    // `retryCapMs` applies long before 2^10
     const delayMs =
       code === 'order'
-        ? orderRetryMs * (0.5 + random)
-        : Math.min(retryCapMs, retryBaseMs * 2 ** Math.min(queue.tries++, 10)) * (0.5 + random / 2);
+        ? CLIENT_LIMITS.orderRetryMs * (0.5 + random)
+        : ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, queue.tries++) * (0.5 + random / 2);
     queue.retryAt = now + delayMs;
     this.#retryAt = Math.min(this.#retryAt, queue.retryAt);
   }
