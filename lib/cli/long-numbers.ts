@@ -3,7 +3,7 @@
  * numbers, so these pass through it as marked strings.
  */
 import { randomUUID } from 'node:crypto';
-import { replaceTokens } from '../wire/json-scan.js';
+import { replaceTokens } from '../wire/json.js';
 
 const MARK = randomUUID();
 const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');

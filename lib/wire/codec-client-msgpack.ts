@@ -5,7 +5,7 @@
 
 import { Packr, Unpackr } from 'msgpackr';
 import type { ServerMessage } from './client.js';
-import { checkMessageCount, HistoryMessage, type MessageHandler, readMessage, wireMessageOf } from './codec-client.js';
+import { HistoryMessage, type MessageHandler, readFrame, wireMessageOf } from './codec-client.js';
 import type { Entry } from './entry.js';
 import { HalodError } from './errors.js';
 import { LIMITS } from './limits.js';
@@ -19,10 +19,7 @@ const packr = new Packr({ useRecords: false, variableMapSize: true, useToJSON: f
 
 /** @throws HalodError if the frame as a whole cannot be read: the connection is then closed */
 export function readMsgpackFrame(bytes: Uint8Array, handler: MessageHandler): void {
-  const value = decodeValue(bytes);
-  if (!Array.isArray(value)) return readMessage(value, (item) => dataOf(item['data']), handler);
-  checkMessageCount(value.length);
-  for (const element of value) readMessage(element, (item) => dataOf(item['data']), handler);
+  readFrame(decodeValue(bytes), (item) => dataOf(item['data']), handler);
 }
 
 function decodeValue(bytes: Uint8Array): unknown {

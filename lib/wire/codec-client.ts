@@ -4,13 +4,12 @@
  */
 
 import { startWithLast } from './after.js';
-import { encodeBase64 } from './base64.js';
-import type { ClientMessage, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
+import { decodeBase64, encodeBase64 } from './base64.js';
+import type { ClientMessage, Data, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
 import { ANONYMOUS, type Entry, positionAfter } from './entry.js';
 import { plainError } from './error-meanings.js';
 import { type ErrorBody, HalodError } from './errors.js';
-import { type DataOf, dataOfSingle, type Fields, hasLineBreaks, jsonDataOf } from './json-data.js';
-import { elementStarts, hasMoreValues, skipSpace } from './json-scan.js';
+import { type Fields, parseMessages, TOO_DEEP, tooDeep } from './json.js';
 import { LIMITS } from './limits.js';
 import { fieldsOfKind, isEnd, jsonOfKind, kindOf } from './message-kind.js';
 import { PUBLISHER_NAME } from './names.js';
@@ -32,40 +31,45 @@ export interface PublishCall {
 }
 
 /** @throws HalodError if the frame as a whole cannot be read: the connection is then closed */
-export function readJsonFrame(text: string, handler: MessageHandler): void {
-  const value = parseJson(text);
-  const start = skipSpace(text, 0);
-  // data must not keep its line breaks, because they would break up the lines of SSE and NDJSON
-  const mayHaveLineBreaks = hasLineBreaks(text);
-  if (!Array.isArray(value)) return readMessage(value, jsonDataOf(text, start, mayHaveLineBreaks), handler);
+export function readJsonFrame(frame: Buffer | string, handler: MessageHandler): void {
+  readFrame(parseMessages(frame), jsonDataOf, handler);
+}
+
+/** Returns the data of a message to publish. JSON and MessagePack each have their own. */
+type DataOf = (item: Fields) => Data;
+
+/** Checks a decoded frame, which is one message or a list of them. */
+export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
+  if (!Array.isArray(value)) return readMessage(value, dataOf, handler);
   checkMessageCount(value.length);
-  // only the data of a publish is looked up in the text
-  const starts = value.some(isPublish) ? elementStarts(text, start) : [];
-  value.forEach((element, i) => {
-    readMessage(element, jsonDataOf(text, starts[i] ?? 0, mayHaveLineBreaks), handler);
-  });
+  for (const element of value) readMessage(element, dataOf, handler);
 }
 
 /** @throws HalodError if the body as a whole cannot be read */
 export function readPublishBody(text: string): PublishCall {
-  const value = parseJson(text);
+  const value = parseMessages(text);
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
-  const start = skipSpace(text, 0);
   if (value['messages'] === undefined) {
     // a body without a channel may be a list whose name is misspelt
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
-    return { single: true, items: [tryItem(value, 0, () => dataOfSingle(text, start, value), fields)] };
+    return { single: true, items: [tryItem(value, jsonDataOf, fields)] };
   }
   // if one of these were ignored, the messages would be stored in another way than their sender wanted
   const misplaced = ['as', 'keep', 'end'].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
-  const dataOf = jsonDataOf(text, start, hasLineBreaks(text));
-  return { single: false, items: messages.map((item, i) => tryItem(item, i, dataOf, ITEM_FIELDS)) };
+  return { single: false, items: messages.map((item) => tryItem(item, jsonDataOf, ITEM_FIELDS)) };
 }
 
-/** Checks one message, from JSON or MessagePack. Passes it to `handler`, or an error if it is not valid. */
-export function readMessage(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
+function jsonDataOf({ data, encoding }: Fields): Data {
+  if (encoding !== undefined && encoding !== 'base64')
+    throw new HalodError('bad-request', 'encoding must be base64 or absent');
+  if (data === TOO_DEEP) throw tooDeep();
+  return encoding === undefined ? (data as string) : decodeBase64(JSON.parse(data as string));
+}
+
+/** Passes the message to `handler`, or an error if it is not valid. */
+function readMessage(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
   let message: ClientMessage;
   try {
     if (!isObject(value)) throw new HalodError('bad-request', 'a message must be an object');
@@ -102,7 +106,7 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
       return { type, channel: channelOf(value) };
     case 'publish': {
       const messages = checkMessages(value['messages']);
-      return { type, ref: refOf(value), messages: messages.map((item, i) => tryItem(item, i, dataOf)) };
+      return { type, ref: refOf(value), messages: messages.map((item) => tryItem(item, dataOf)) };
     }
     case 'history': {
       const { limit } = value;
@@ -142,10 +146,10 @@ function unknownType(type: unknown): string {
 const ITEM_FIELDS = ['channel', 'data', 'id', 'as', 'keep', 'end', 'encoding', 'publisher', 'seq', 'ageMs'];
 
 /** Reads a message to publish. If it is not valid, the result has an `error`. `fields`: to find typos. */
-function tryItem(item: unknown, index: number, dataOf: DataOf, fields?: readonly string[]): PublishItem {
+function tryItem(item: unknown, dataOf: DataOf, fields?: readonly string[]): PublishItem {
   try {
     if (fields !== undefined && isObject(item)) checkForTypos('field', Object.keys(item), fields);
-    return readItem(item, index, dataOf);
+    return readItem(item, dataOf);
   } catch (error) {
     if (error instanceof HalodError) return { channel: '', data: '', error };
     throw error;
@@ -153,7 +157,7 @@ function tryItem(item: unknown, index: number, dataOf: DataOf, fields?: readonly
 }
 
 /** Checks all fields, but leaves the length and characters of the channel, the id and `as` to the core. */
-function readItem(item: unknown, index: number, dataOf: DataOf): PublishItem {
+function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (!isObject(item)) throw new HalodError('bad-request', 'a message to publish must be an object');
   const { id, publisher, seq, ageMs, as } = item;
   const channel = channelOf(item);
@@ -175,16 +179,16 @@ function readItem(item: unknown, index: number, dataOf: DataOf): PublishItem {
   if (as !== undefined && publisher !== undefined) {
     throw new HalodError('bad-request', 'a numbered message must not have `as`: leave out `as`, or publisher and seq');
   }
-  const data = item['data'] === undefined ? 'null' : checkSize(dataOf(item, index));
-  return {
-    channel,
-    data,
-    ...(id === undefined ? {} : { id }),
-    ...(publisher === undefined ? {} : { publisher, seq: seq as number }),
-    ...(ageMs === undefined ? {} : { ageMs: ageMs as number }),
-    ...(kind === undefined ? {} : { kind }),
-    ...(as === undefined ? {} : { as }),
-  };
+  const data = item['data'] === undefined ? 'null' : checkSize(dataOf(item));
+  // assigned one by one, because spreads would double the time to read a publish
+  const read: { -readonly [Name in keyof PublishItem]: PublishItem[Name] } = { channel, data };
+  if (id !== undefined) read.id = id;
+  if (publisher !== undefined) read.publisher = publisher;
+  if (seq !== undefined) read.seq = seq;
+  if (ageMs !== undefined) read.ageMs = ageMs;
+  if (kind !== undefined) read.kind = kind;
+  if (as !== undefined) read.as = as;
+  return read;
 }
 
 /** A message as JSON, the same for all transports. */
@@ -288,7 +292,7 @@ export function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 }
 
-export function checkMessageCount(count: number): void {
+function checkMessageCount(count: number): void {
   if (count > LIMITS.batchMessagesMax) {
     throw new HalodError('too-large', `more than ${LIMITS.batchMessagesMax} messages at once`);
   }
@@ -298,10 +302,6 @@ function checkMessages(value: unknown): readonly unknown[] {
   if (!Array.isArray(value)) throw new HalodError('bad-request', 'messages must be a list');
   checkMessageCount(value.length);
   return value;
-}
-
-function isPublish(value: unknown): boolean {
-  return isObject(value) && value['type'] === 'publish';
 }
 
 function isUint(value: unknown): value is number {
@@ -348,15 +348,4 @@ function positionText(value: unknown): string {
 function optionalPresence(value: Fields): { presence?: PresenceRequest } {
   const presence = readPresenceRequest(value['presence']);
   return presence === undefined ? {} : { presence };
-}
-
-function parseJson(text: string): unknown {
-  if (hasMoreValues(text, LIMITS.jsonValuesMax)) {
-    throw new HalodError('too-large', `more than ${LIMITS.jsonValuesMax} lists, objects and fields at once`);
-  }
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw new HalodError('bad-json', `invalid JSON: ${(error as Error).message.slice(0, 200)}`);
-  }
 }

@@ -31,8 +31,7 @@ import {
   STAMP_AT,
 } from './entry-head.js';
 import type { LogId, Slot } from './ids.js';
-import { endOfData } from './json-bytes.js';
-import { isDataText } from './json-check.js';
+import { isData } from './json.js';
 import { LIMITS } from './limits.js';
 import { isEnd, MESSAGE_KINDS, type MessageKind } from './message-kind.js';
 import { isLongerThan } from './names.js';
@@ -425,19 +424,9 @@ export class EntryReader {
    * and files keep the entry as it was stored.
    */
   toEntry(log: LogId, channel: string, others: string): Entry {
-    return this.toValidEntry(log, channel, others) ?? withoutData(this.#toEntry(log, channel, others));
-  }
-
-  /** The same, but null if the data is not valid. */
-  toValidEntry(log: LogId, channel: string, others: string): Entry | null {
-    const entry = this.#toEntry(log, channel, others);
-    if (typeof entry.data !== 'string') return entry;
-    const isValid = endOfData(this.#buffer, this.#dataAt) === this.#start + this.length || isDataText(entry.data);
-    return isValid ? entry : null;
-  }
-
-  #toEntry(log: LogId, channel: string, others: string): Entry {
-    return entryOf(this, this.tagged, channel, this.bytes, log, this.s, this.time, others);
+    const entry = entryOf(this, this.tagged, channel, this.bytes, log, this.s, this.time, others);
+    const isValid = (this.#flags & DATA_IS_BYTES) !== 0 || isData(entry.bytes, this.#dataAt - this.#start);
+    return isValid ? entry : withoutData(entry);
   }
 
   #name(at: number): string {
@@ -464,8 +453,9 @@ const peerReader = new EntryReader();
 export function readForwarded(bytes: Buffer): Entry | null {
   const reader = readWhole(bytes);
   if (bytes[BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(bytes, 0) & NOT_FOR_BODIES) malformed('place');
-  const entry = reader.toValidEntry(NO_PLACE.log, reader.channel, '');
-  return entry && checkNames(entry);
+  const entry = checkNames(reader.toEntry(NO_PLACE.log, reader.channel, ''));
+  // `toEntry` has replaced invalid data
+  return entry.data === 'null' && reader.data !== 'null' ? null : entry;
 }
 
 /** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */

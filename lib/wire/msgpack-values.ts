@@ -5,8 +5,7 @@
 
 import type { Data } from './client.js';
 import { HalodError } from './errors.js';
-import { isTooDeep, tooDeep } from './json-check.js';
-import { replaceTokens } from './json-scan.js';
+import { isData, replaceTokens, tooDeep } from './json.js';
 
 const HALF_PAIRS = /\p{Surrogate}/gu;
 /** Matches all JSON texts that JSON.parse and `toMsgpack` together would change, and some others. */
@@ -35,7 +34,7 @@ function keyOf(key: unknown): string {
 export function dataOf(value: unknown): Data {
   if (value instanceof Uint8Array) return value;
   const json = jsonOf(value);
-  if (isTooDeep(json)) throw tooDeep();
+  if (!isData(json)) throw tooDeep();
   return json;
 }
 

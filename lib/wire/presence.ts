@@ -5,7 +5,7 @@
  */
 import { MalformedFrame } from './errors.js';
 import { fail, list, text, uint } from './fields.js';
-import { isDataText } from './json-check.js';
+import { isData } from './json.js';
 import { LIMITS } from './limits.js';
 import type { EncodedMessage } from './routing.js';
 
@@ -258,7 +258,7 @@ function name(value: unknown): string {
 
 function json(value: unknown, bytesMax: number): string {
   const json = text(value, bytesMax);
-  if (json !== '' && !isDataText(json)) fail('not JSON');
+  if (json !== '' && !isData(json)) fail('not JSON');
   return json;
 }
 

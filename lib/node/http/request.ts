@@ -5,9 +5,8 @@ import type { IncomingMessage } from 'node:http';
 import { decodeWhole } from '../../config/text.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
-import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
-import { hasMoreValues } from '../../wire/json-scan.js';
+import { parseJson } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel } from '../../wire/names.js';
 import type { Credentials } from '../auth/authenticator.js';
@@ -184,13 +183,7 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
 
 /** @throws HalodError `bad-json`, `bad-request`, `too-large` */
 export function parseObject(body: string): Record<string, unknown> {
-  if (hasMoreValues(body, LIMITS.jsonValuesMax)) throw new HalodError('too-large', 'the body holds too many values');
-  let value: unknown;
-  try {
-    value = JSON.parse(body);
-  } catch {
-    throw plainError('bad-json');
-  }
+  const value = parseJson(body);
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
   throw new HalodError('bad-request', 'the body must be a JSON object');
 }

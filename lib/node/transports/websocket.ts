@@ -11,7 +11,6 @@ import { readMsgpackFrame } from '../../wire/codec-client-msgpack.js';
 import type { Entry } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
-import { readPublishFrame } from '../../wire/json-publish.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Access } from '../auth/authenticator.js';
 import type { Allowance } from '../limits/quotas.js';
@@ -129,9 +128,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     try {
       if (this.#framing === 'ws-json') {
         if (isBinary) throw new HalodError('bad-request', 'this connection uses JSON: send text messages');
-        const publish = readPublishFrame(data);
-        if (publish === null) readJsonFrame(data.toString(), this);
-        else this.message(publish);
+        readJsonFrame(data, this);
       } else {
         if (!isBinary) throw new HalodError('bad-request', 'this connection uses MessagePack: send binary messages');
         readMsgpackFrame(data, this);

@@ -1,0 +1,345 @@
+/**
+ * The one scanner of JSON (RFC 8259). It reads frames and bodies from their bytes, but only checks the `data` of a message and
+ * passes it on as the text that came in: that saves parsing and encoding it, and numbers keep all their digits. Text that is not
+ * JSON would break every reader of its channel, and very deep nesting would break encoders. Scanning takes linear time and does
+ * not recurse.
+ */
+import type { BufferWithSlices } from './bytes.js';
+import { HalodError } from './errors.js';
+import { LIMITS } from './limits.js';
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** Stands for the text of a field `data` that is nested deeper than `jsonDepthMax`. */
+export const TOO_DEEP = Symbol('too deep');
+
+export function tooDeep(): HalodError {
+  return new HalodError('bad-request', `data is nested deeper than ${LIMITS.jsonDepthMax} levels`);
+}
+
+/**
+ * Like JSON.parse for a message or a list of them, except that `data` is JSON text on one line, in a message and in its
+ * `messages`. These lists end after one element more than `batchMessagesMax`.
+ * @throws HalodError `bad-json`, `too-large`
+ */
+export function parseMessages(json: Buffer | string): unknown {
+  const scanner = new Scanner(json, 0);
+  const value = scanner.messages(2);
+  scanner.end();
+  return value;
+}
+
+/** JSON.parse for a text from outside, whose values are counted first. @throws HalodError `bad-json`, `too-large` */
+export function parseJson(text: string): unknown {
+  const scanner = new Scanner(text, 0);
+  scanner.skipValue();
+  scanner.end();
+  return JSON.parse(text);
+}
+
+/** Returns the text on one line, as the data of a message. @throws HalodError `bad-json`, `bad-request`, `too-large` */
+export function parseData(json: string): string {
+  const scanner = new Scanner(json, 0);
+  const data = scanner.data();
+  scanner.end();
+  if (data === TOO_DEEP) throw tooDeep();
+  return data;
+}
+
+/** Whether all from `start` on is one JSON value on one line, as SSE needs it, and not nested deeper than clients may nest it. */
+export function isData(json: Buffer | string, start = 0): boolean {
+  const scanner = new Scanner(json, start);
+  try {
+    const depth = scanner.skipValue();
+    scanner.end();
+    return depth <= LIMITS.jsonDepthMax && !scanner.hasLineBreaks;
+  } catch {
+    return false;
+  }
+}
+
+/** Replaces each string and each number in valid JSON, as it is written there. */
+export function replaceTokens(text: string, replace: (token: string) => string): string {
+  return text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g, replace);
+}
+
+const TAB = 0x09;
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const SPACE = 0x20;
+const QUOTE = 0x22;
+const PLUS = 0x2b;
+const COMMA = 0x2c;
+const MINUS = 0x2d;
+const DOT = 0x2e;
+const ZERO = 0x30;
+const NINE = 0x39;
+const COLON = 0x3a;
+const UPPER_E = 0x45;
+const OPEN_LIST = 0x5b;
+const BACKSLASH = 0x5c;
+const CLOSE_LIST = 0x5d;
+const LOWER_E = 0x65;
+const LOWER_U = 0x75;
+const OPEN_MAP = 0x7b;
+const CLOSE_MAP = 0x7d;
+const WORDS = ['true', 'false', 'null'];
+const ESCAPED = new Set(Buffer.from('"\\/bfnrt'));
+const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
+/** A number with this many digits is always exact. */
+const EXACT_DIGITS = 15;
+
+/** The strings in nearly every publish, by their length. A new string takes several times as long to create and to use as a key. */
+const COMMON_STRINGS = [[], [], ['id'], ['seq', 'ref'], ['data', 'type'], [], [], ['channel', 'publish'], ['messages'], ['publisher']];
+
+/** Every method throws a HalodError at the first byte that is not JSON, or after too many values. */
+class Scanner {
+  readonly #bytes: BufferWithSlices;
+  #at: number;
+  #values = 0;
+  #hasLineBreaks = false;
+  /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
+  #bits = 0;
+  #hasEscapes = false;
+
+  constructor(json: Buffer | string, start: number) {
+    this.#bytes = (typeof json === 'string' ? Buffer.from(json) : json) as BufferWithSlices;
+    this.#at = start;
+  }
+
+  get hasLineBreaks(): boolean {
+    return this.#hasLineBreaks;
+  }
+
+  end(): void {
+    if (this.#peek() !== undefined) this.#fail();
+  }
+
+  // reading
+
+  /** A message, or a list of them. `levels` is 2 for a whole frame, and 1 for the field `messages` in it. */
+  messages(levels: number): unknown {
+    if (this.#peek() !== OPEN_LIST) return this.#message(levels);
+    const list: unknown[] = [];
+    for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#continues(CLOSE_LIST)) {
+      if (list.length > LIMITS.batchMessagesMax) this.skipValue();
+      else list.push(this.#message(levels));
+    }
+    return list;
+  }
+
+  #message(levels: number): unknown {
+    if (this.#peek() !== OPEN_MAP) return this.#value();
+    const fields: Record<string, unknown> = {};
+    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#continues(CLOSE_MAP)) {
+      const key = this.#string();
+      this.#skipColon();
+      if (key === 'data') fields['data'] = this.data();
+      else if (key === 'messages' && levels > 1) fields['messages'] = this.messages(levels - 1);
+      // V8 adds a field several times as fast if its name is in the code
+      else if (key === 'channel') fields['channel'] = this.#value();
+      else if (key === 'publisher') fields['publisher'] = this.#value();
+      else if (key === 'seq') fields['seq'] = this.#value();
+      // assigning it would set the prototype
+      else if (key === '__proto__') this.skipValue();
+      else fields[key] = this.#value();
+    }
+    return fields;
+  }
+
+  data(): string | typeof TOO_DEEP {
+    this.#peek();
+    const start = this.#at;
+    const values = this.#values;
+    this.#bits = 0;
+    this.#hasLineBreaks = false;
+    // data is not parsed, so each has the whole limit for itself
+    this.#values = 0;
+    const depth = this.skipValue();
+    this.#values = values;
+    if (depth > LIMITS.jsonDepthMax) return TOO_DEEP;
+    if (this.#hasLineBreaks) return inOneLine(this.#bytes.subarray(start, this.#at));
+    return this.#bits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
+  }
+
+  #value(): unknown {
+    const first = this.#peek();
+    if (first === QUOTE) return this.#string();
+    const start = this.#at;
+    this.skipValue();
+    let number = 0;
+    for (let i = start; i < this.#at; i++) {
+      const byte = this.#bytes[i]!;
+      if (!isDigit(byte) || i - start === EXACT_DIGITS) return JSON.parse(this.#bytes.utf8Slice(start, this.#at));
+      number = number * 10 + byte - ZERO;
+    }
+    return number;
+  }
+
+  #string(): string {
+    this.#bits = 0;
+    this.#hasEscapes = false;
+    const bytes = this.#bytes;
+    const from = this.#skipString();
+    const to = this.#at - 1;
+    if (this.#hasEscapes) return JSON.parse(bytes.utf8Slice(from - 1, to + 1)) as string;
+    if (this.#bits >= 0x80) return bytes.utf8Slice(from, to);
+    if (to - from < COMMON_STRINGS.length)
+      for (const common of COMMON_STRINGS[to - from]!) if (this.#has(common, from)) return common;
+    return bytes.latin1Slice(from, to);
+  }
+
+  // checking
+
+  /** Returns how deep the value is nested. */
+  skipValue(): number {
+    const first = this.#peek();
+    if (first !== OPEN_MAP && first !== OPEN_LIST) {
+      this.#skipScalar(first);
+      return 0;
+    }
+    /** The closing brackets of the open lists and objects. */
+    const open: number[] = [];
+    let deepest = 0;
+    do {
+      const next = this.#peek();
+      let hasMore = false;
+      if (next === OPEN_MAP || next === OPEN_LIST) {
+        const closing = next === OPEN_MAP ? CLOSE_MAP : CLOSE_LIST;
+        deepest = Math.max(deepest, open.length + 1);
+        hasMore = this.#open(closing);
+        if (hasMore) open.push(closing);
+      } else this.#skipScalar(next);
+      while (!hasMore && open.length > 0 && !this.#continues(open[open.length - 1]!)) open.pop();
+      if (open.length > 0 && open[open.length - 1] === CLOSE_MAP) {
+        this.#skipString();
+        this.#skipColon();
+      }
+    } while (open.length > 0);
+    return deepest;
+  }
+
+  /** Skips an opening bracket. If `closing` follows, skips that too and returns false. */
+  #open(closing: number): boolean {
+    this.#count();
+    this.#at++;
+    if (this.#peek() !== closing) return true;
+    this.#at++;
+    return false;
+  }
+
+  /** Skips a comma and returns true, or skips `closing`. */
+  #continues(closing: number): boolean {
+    const byte = this.#peek();
+    if (byte !== COMMA && byte !== closing) this.#fail();
+    this.#at++;
+    return byte === COMMA;
+  }
+
+  #skipColon(): void {
+    if (this.#peek() !== COLON) this.#fail();
+    this.#count();
+    this.#at++;
+  }
+
+  #skipScalar(first: number | undefined): void {
+    if (first === QUOTE) this.#skipString();
+    else if (first === MINUS || isDigit(first)) this.#skipNumber();
+    else this.#skipWord();
+  }
+
+  #skipWord(): void {
+    const word = WORDS.find((word) => this.#has(word, this.#at)) ?? this.#fail();
+    this.#at += word.length;
+  }
+
+  /** Returns where its content starts. */
+  #skipString(): number {
+    if (this.#peek() !== QUOTE) this.#fail();
+    const bytes = this.#bytes;
+    const from = this.#at + 1;
+    let bits = 0;
+    let at = from;
+    for (const { length } = bytes; at < length; at++) {
+      const byte = bytes[at]!;
+      bits |= byte;
+      if (byte > BACKSLASH) continue;
+      if (byte === QUOTE || byte < SPACE) break;
+      if (byte !== BACKSLASH) continue;
+      this.#hasEscapes = true;
+      if (!ESCAPED.has(bytes[++at]!) && !isUnicodeEscape(bytes, at)) break;
+    }
+    this.#at = at;
+    if (bytes[at] !== QUOTE) this.#fail();
+    this.#at++;
+    this.#bits |= bits;
+    return from;
+  }
+
+  #skipNumber(): void {
+    this.#skipIf(MINUS);
+    if (!this.#skipIf(ZERO)) this.#skipDigits();
+    if (this.#skipIf(DOT)) this.#skipDigits();
+    if (!this.#skipIf(LOWER_E) && !this.#skipIf(UPPER_E)) return;
+    if (!this.#skipIf(PLUS)) this.#skipIf(MINUS);
+    this.#skipDigits();
+  }
+
+  #skipDigits(): void {
+    if (!isDigit(this.#bytes[this.#at])) this.#fail();
+    while (isDigit(this.#bytes[this.#at])) this.#at++;
+  }
+
+  #skipIf(byte: number): boolean {
+    if (this.#bytes[this.#at] !== byte) return false;
+    this.#at++;
+    return true;
+  }
+
+  /** Skips white space, and returns the next byte. */
+  #peek(): number | undefined {
+    for (; this.#at < this.#bytes.length; this.#at++) {
+      const byte = this.#bytes[this.#at]!;
+      if (byte > SPACE) return byte;
+      if (byte === LINE_FEED || byte === CARRIAGE_RETURN) this.#hasLineBreaks = true;
+      else if (byte !== SPACE && byte !== TAB) return byte;
+    }
+    return undefined;
+  }
+
+  #has(ascii: string, at: number): boolean {
+    for (let i = 0; i < ascii.length; i++) if (this.#bytes[at + i] !== ascii.charCodeAt(i)) return false;
+    return true;
+  }
+
+  #count(): void {
+    if (++this.#values <= LIMITS.jsonValuesMax) return;
+    throw new HalodError('too-large', `more than ${LIMITS.jsonValuesMax} lists, objects and fields at once`);
+  }
+
+  #fail(): never {
+    const [found] = this.#bytes.toString('utf8', this.#at, this.#at + 4);
+    const what = found === undefined ? 'end' : JSON.stringify(found);
+    throw new HalodError('bad-json', `invalid JSON: unexpected ${what} after ${this.#at} bytes`);
+  }
+}
+
+function isUnicodeEscape(bytes: Buffer, at: number): boolean {
+  for (let i = at + 1; i <= at + 4; i++) if (!HEX.has(bytes[i]!)) return false;
+  return bytes[at] === LOWER_U;
+}
+
+function isDigit(byte: number | undefined): boolean {
+  return byte !== undefined && byte >= ZERO && byte <= NINE;
+}
+
+/** Replaces line breaks with spaces, because SSE and NDJSON are streams of lines. Valid JSON has them only between values. */
+function inOneLine(json: Buffer): string {
+  const line = Buffer.allocUnsafe(json.length);
+  let length = 0;
+  for (const byte of json) {
+    if (byte !== LINE_FEED && byte !== CARRIAGE_RETURN) line[length++] = byte;
+    else if (line[length - 1] !== SPACE) line[length++] = SPACE;
+  }
+  return line.toString('utf8', 0, length);
+}
