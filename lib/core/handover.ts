@@ -8,10 +8,15 @@ import type { Copies } from './channel/copies.js';
 import type { SlotLog } from './channel/log.js';
 import type { Peer } from './channel/peer.js';
 import type { ChannelStore } from './channel/store.js';
+import { COST_PER_TURN, type Slices } from './slices.js';
 import type { Table } from './table/types.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers. */
 const REPEAT_INTERVAL_MS = 300;
+/** A joining node asks about this many slots at a time, and about more while they have few logs, so that no answer takes long. */
+const SLOTS_PER_REQUEST = 256;
+/** The cost (slices.ts) of counting what is unconfirmed in a slot. */
+const COUNT_COST = 4;
 /** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
 const MISSING_ENTRIES_MAX = 100;
 /** Assumed age of entries that are not among the recent ones of their log, so that a leaving node waits for them. */
@@ -23,7 +28,25 @@ export interface Unconfirmed {
   readonly entriesLeft: number;
   /** Age of the oldest of these entries; 0 if there are none. Under load there are always some, but only new ones. */
   readonly oldestMs: number;
+  /** When the count began. With many slots it takes several turns. */
+  readonly countedAt: number;
 }
+
+/** How far a joining node has got with one peer. */
+interface Fetch {
+  /** The peer's entries of the slots before this index have arrived, except perhaps the last few of each log. −1 at first. */
+  done: number;
+  /** The request is about the slots from `done` up to this index. Its answer repeats the number. */
+  end: number;
+  request: number;
+  repeatAt: number;
+  /** What the peer holds of these slots; null until it has answered. */
+  held: readonly HeldLog[] | null;
+  /** How many of these entries had not arrived at the last check. */
+  missing: number;
+}
+
+const NOT_COUNTED: Unconfirmed = { slotsLeft: 0, entriesLeft: 0, oldestMs: OLD_ENTRY_MS, countedAt: 0 };
 
 export class Handover {
   readonly #store: ChannelStore;
@@ -32,17 +55,19 @@ export class Handover {
   readonly #timeAt: (now: number) => number;
   /** Slots that this node will hold once it is alive. */
   #slots: readonly Slot[] = [];
-  /** Nodes whose entries of these slots have arrived here, except perhaps the last `MISSING_ENTRIES_MAX` of each log. */
-  readonly #fetchedFrom = new Set<NodeId>();
-  /** The number of the last request, which its answers repeat. */
-  #request = 0;
-  /** When requests or offers are due again. */
-  #repeatAt = 0;
+  /** Null until `prepare` is called. */
+  #fetches: Map<NodeId, Fetch> | null = null;
+  #progressAt = 0;
+  readonly #count: (budget: number) => void;
+  #unconfirmed = NOT_COUNTED;
+  #offersAt = 0;
+  #now = 0;
 
-  constructor(store: ChannelStore, copies: Copies, timeAt: (now: number) => number) {
+  constructor(store: ChannelStore, copies: Copies, slices: Slices, timeAt: (now: number) => number) {
     this.#store = store;
     this.#copies = copies;
     this.#timeAt = timeAt;
+    this.#count = slices.job(() => this.#countAndOffer());
   }
 
   // a node that joins
@@ -54,52 +79,93 @@ export class Handover {
     const slots: Slot[] = [];
     for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === self) slots.push(Math.floor(i / copies));
     this.#slots = slots;
-    this.#fetchedFrom.clear();
-    this.#ask(now);
+    this.#fetches = new Map();
+    this.tick(now);
   }
 
   get isPrepared(): boolean {
-    return this.#request > 0 && this.#copies.livePeers().every(({ id }) => this.#fetchedFrom.has(id));
+    return this.#fetches !== null && this.#copies.livePeers().every(({ id }) => this.#isDone(this.#fetches!.get(id)));
   }
 
-  /** Repeats the request to nodes that have not answered, or hold more than has arrived here. */
+  /** When entries last arrived that this node was waiting for. */
+  get progressAt(): number {
+    return this.#progressAt;
+  }
+
+  /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
   tick(now: number): void {
-    if (now >= this.#repeatAt && !this.isPrepared) this.#ask(now);
-  }
-
-  #ask(now: number): void {
-    this.#repeatAt = now + REPEAT_INTERVAL_MS;
-    this.#request = this.#copies.nextRequest();
-    const held = this.#store.heldOf(this.#slots);
+    this.#now = now;
+    if (this.#fetches === null) return;
     for (const peer of this.#copies.livePeers()) {
-      if (!peer.isUp || this.#fetchedFrom.has(peer.id)) continue;
-      peer.queueMessage({ type: 'ask', request: this.#request, slots: this.#slots, held });
+      if (!peer.isUp) continue;
+      const end = Math.min(SLOTS_PER_REQUEST, this.#slots.length);
+      const fetch = this.#fetches.get(peer.id) ?? { done: -1, end, request: 0, repeatAt: 0, held: null, missing: 0 };
+      this.#fetches.set(peer.id, fetch);
+      this.#continue(peer, fetch);
     }
   }
 
-  /** Another node has answered the request: it has sent what this node lacks, and now lists what it holds. */
+  /** Another node has answered the request: it sends what this node lacks, and lists what it holds. */
   onInventory(from: NodeId, request: number, held: readonly HeldLog[]): void {
-    if (request !== this.#request) return;
-    const hasArrived = held.every(({ slot, logId, heldUpTo }) => {
-      const log = this.#store.log(slot, logId);
-      // 0 or −1: the peer has no entries. Any other log must have begun to arrive here, however short it is
-      return heldUpTo <= 0 || (log !== undefined && log.end >= heldUpTo - MISSING_ENTRIES_MAX);
-    });
-    if (hasArrived) this.#fetchedFrom.add(from);
+    const fetch = this.#fetches?.get(from);
+    if (fetch?.request !== request) return;
+    fetch.held = held;
+    this.#continue(this.#copies.peer(from), fetch);
   }
 
   /** The link to the node broke, or is new. */
   onPeerReset(peer: NodeId): void {
-    this.#fetchedFrom.delete(peer);
+    this.#fetches?.delete(peer);
+  }
+
+  #isDone(fetch: Fetch | undefined): boolean {
+    return fetch?.done === this.#slots.length;
+  }
+
+  #continue(peer: Peer, fetch: Fetch): void {
+    if (this.#isDone(fetch)) return;
+    if (fetch.held !== null) {
+      const missing = this.#missingOf(fetch.held);
+      if (missing < fetch.missing) this.#progressAt = this.#now;
+      fetch.missing = missing;
+      if (missing === 0) {
+        const slots = fetch.held.length < SLOTS_PER_REQUEST / 4 ? 4 * SLOTS_PER_REQUEST : SLOTS_PER_REQUEST;
+        const end = Math.min(fetch.end + slots, this.#slots.length);
+        Object.assign(fetch, { done: fetch.end, end, repeatAt: 0, held: null });
+      }
+    }
+    if (this.#isDone(fetch) || this.#now < fetch.repeatAt) return;
+    fetch.repeatAt = this.#now + REPEAT_INTERVAL_MS;
+    fetch.request = this.#copies.nextRequest();
+    const slots = this.#slots.slice(Math.max(0, fetch.done), fetch.end);
+    peer.queueMessage({ type: 'ask', request: fetch.request, slots, held: this.#store.heldOf(slots) });
+  }
+
+  /** How many entries of these logs this node still has to wait for. */
+  #missingOf(held: readonly HeldLog[]): number {
+    let missing = 0;
+    for (const { slot, logId, heldUpTo } of held) {
+      const log = this.#store.log(slot, logId);
+      // 0 or −1: the peer has no entries. Any other log must have begun to arrive here, however short it is
+      missing += Math.max(0, log === undefined ? heldUpTo : heldUpTo - MISSING_ENTRIES_MAX - log.end);
+    }
+    return missing;
   }
 
   // a node that leaves
 
-  /** Returns what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it also offers them these logs again. */
+  /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
   offerUnconfirmed(now: number): Unconfirmed {
+    this.#now = now;
+    if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_TURN);
+    return this.#unconfirmed;
+  }
+
+  *#countAndOffer(): Generator<number, void> {
+    const countedAt = this.#now;
     const next = this.#copies.nextTable ?? this.#copies.table;
-    const areOffersDue = now >= this.#repeatAt;
-    if (areOffersDue) this.#repeatAt = now + REPEAT_INTERVAL_MS;
+    const areOffersDue = countedAt >= this.#offersAt;
+    if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
     let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
     for (const slot of next === null ? [] : this.#store.slots) {
       const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);
@@ -111,14 +177,15 @@ export class Handover {
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         const address = log.recentAddress(confirmed + 1);
-        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, now));
+        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, this.#now));
         if (areOffersDue)
           for (const peer of peers) if (peer.isUp && log.progressOf(peer).match < log.end) peer.queueOffer(log);
       }
       if (left > 0) slotsLeft++;
       entriesLeft += left;
+      yield COUNT_COST;
     }
-    return { slotsLeft, entriesLeft, oldestMs };
+    this.#unconfirmed = { slotsLeft, entriesLeft, oldestMs, countedAt };
   }
 
   /** Up to which entry `acks` of these peers (or all, if there are fewer) hold the log, among them `peers[0]`, the next owner. */

@@ -10,7 +10,7 @@ import type { Placement } from './placement.js';
 import type { SessionMoves } from './session/session-moves.js';
 
 export const LIFECYCLE_TIMES = {
-  /** A joiner that has not copied everything after this time joins anyway, and gets the rest later. */
+  /** A joiner that has not copied everything, and has made no progress for this long, joins anyway and gets the rest later. */
   prepareMs: 15_000,
   /** How long a joiner waits, at most, for another node to adopt a table that includes it. */
   adoptionMs: 1_000,
@@ -121,6 +121,7 @@ export class Lifecycle {
       this.#handover.prepare(table, now);
     }
     this.#handover.tick(now);
+    this.#prepareDeadline = Math.max(this.#prepareDeadline, this.#handover.progressAt + LIFECYCLE_TIMES.prepareMs);
     if (this.#handover.isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
   }
 
@@ -144,8 +145,9 @@ export class Lifecycle {
     if (this.#leftAt > 0) {
       const lingeredMs = now - this.#leftAt;
       // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
-      const { entriesLeft, oldestMs } = this.#handover.offerUnconfirmed(now);
-      const isCopied = entriesLeft === 0 || oldestMs < lingeredMs - LIFECYCLE_TIMES.gossipMs;
+      const { entriesLeft, oldestMs, countedAt } = this.#handover.offerUnconfirmed(now);
+      const isCopied =
+        countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - LIFECYCLE_TIMES.gossipMs);
       if (lingeredMs < LIFECYCLE_TIMES.lingerMs) return;
       if (!isCopied && lingeredMs < LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs) return;
       this.#wakeAt = Number.POSITIVE_INFINITY;

@@ -190,7 +190,7 @@ export class Core {
     this.#ports.flushSessions();
     this.#parts.network.flush('all');
     this.slices.run(now);
-    if (this.channels.needsFlush(now)) this.#requestFlush();
+    if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
     this.#updateWakeAt(now);
   }
 

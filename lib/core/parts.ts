@@ -131,7 +131,7 @@ export class Parts {
     const { store, copies } = this.channels;
     this.lostLogs = new LostLogs(store, copies, isFirstNode);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
-    this.handover = new Handover(store, copies, (now) => this.clock.at(now));
+    this.handover = new Handover(store, copies, this.slices, (now) => this.clock.at(now));
     this.remoteReads = new RemoteReads((to, message) => this.network.sendRouting(to, message));
     const feedPorts = this.#feedPorts();
     this.feeds = new Feeds(feedPorts);

@@ -61,6 +61,7 @@ export class Channel {
   #removalReason: GapReason = 'size';
   #hasUnseenRemovals = false;
   #isBehind = false;
+  #isBeingTakenOver = false;
   #lastEntryAt: number;
 
   constructor(name: string, slot: SlotState, limits: HistoryLimits, now: number) {
@@ -176,6 +177,11 @@ export class Channel {
   /** Entries other than the publishes in `SlotLog.pending` may wait for delivery, so `Delivery` must check the whole channel. */
   get isBehind(): boolean {
     return this.#isBehind;
+  }
+
+  /** It has been behind since this node began to serve it, so no reader is live yet. */
+  get isBeingTakenOver(): boolean {
+    return this.#isBeingTakenOver;
   }
 
   get lastEntryAt(): number {
@@ -305,6 +311,7 @@ export class Channel {
 
   setBehind(isBehind: boolean): void {
     this.#isBehind = isBehind;
+    this.#isBeingTakenOver &&= isBehind;
   }
 
   /** Readers have this log up to `s`, or will never get it. Pass `stamp` if they get entry `s`. Returns whether `s` is new. */
@@ -322,6 +329,7 @@ export class Channel {
     this.#deliveredStamp = 0;
     this.#othersInHeadLog = null;
     this.#isBehind = this.length > 0;
+    this.#isBeingTakenOver = this.#isBehind;
   }
 
   /** The position of a reader that has everything delivered so far. */

@@ -5,6 +5,7 @@
  */
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
+import type { Work } from '../slices.js';
 import type { Table } from '../table/types.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
@@ -17,6 +18,7 @@ import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
 import { Receiver } from './receiver.js';
 import { Retention } from './retention.js';
 import { Sender } from './sender.js';
+import type { SlotState } from './slot.js';
 import { copyStore } from './slot-copy.js';
 import { ChannelStore } from './store.js';
 import { Takeover } from './takeover.js';
@@ -28,8 +30,8 @@ const RETENTION_INTERVAL_MS = 1_000;
 const SWEEP_AT_ONCE_COST = 500;
 /** If `tick` comes this late, other nodes may have declared this one dead meanwhile. */
 const LATE_TIMER_MS = 1_000;
-/** Records of a backup have about this size, so that none blocks the event loop for long. */
-const BACKUP_STEP_BYTES = 256 * 1024;
+/** The cost (../slices.ts) of looking at the logs and copies of a slot. */
+const SLOT_COST = 5;
 
 export class Channels {
   /** Everything that is held. Other parts of the core only read it. */
@@ -57,7 +59,7 @@ export class Channels {
       isServed: (slot) => this.serves(slot),
       onGap: (channel, now) => this.#delivery.addGap(channel, now),
     });
-    this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal);
+    this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
     this.#delivery = new Delivery(this.store, this.copies, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, ports.random);
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery);
@@ -93,9 +95,10 @@ export class Channels {
   /** Adopts a table. `live` are the members that are alive. */
   /** `machines`: the size of the cluster, in which earlier identities of a node do not count. */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
+    const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.#takeover.lose(lost, now);
-    this.#takeover.gain(gained, now);
+    this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
     this.#onHoldersChange(now);
     this.#receiver.answerAsks(now);
@@ -104,7 +107,7 @@ export class Channels {
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
     if (!this.copies.setNextTable(next)) return;
-    for (const slot of this.store.slots) this.copies.replicateSlot(slot, now);
+    this.#forEachSlot((slot) => this.copies.replicateSlot(slot, now));
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
@@ -118,10 +121,22 @@ export class Channels {
 
   /** Sends the holders what they lack, and checks again what is committed. */
   #onHoldersChange(now: number): void {
-    for (const slot of this.store.slots) {
+    this.#forEachSlot((slot) => {
       this.copies.replicateSlot(slot, now);
       for (const log of slot.logs) this.#delivery.recheckCommit(log);
+    });
+  }
+
+  /** Visits the first hundred slots at once, and the others in slices. */
+  #forEachSlot(visit: (slot: SlotState) => void): void {
+    const { slots } = this.store;
+    function* visitAll(): Work {
+      for (const slot of slots) {
+        visit(slot);
+        yield SLOT_COST;
+      }
     }
+    this.#ports.slices.start(visitAll());
   }
 
   /**
@@ -225,12 +240,18 @@ export class Channels {
       if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
     }
     if (now >= this.#syncAt) {
-      if (this.#syncAt > 0) {
-        this.#sender.sync(now);
-        for (const slot of this.store.slots) this.#retention.forgetLogs(slot, now);
-      }
+      if (this.#syncAt > 0) this.#sync(now);
       this.#syncAt = now + this.store.options.syncIntervalMs * (0.5 + this.#ports.random.next());
     }
+  }
+
+  #sync(now: number): void {
+    this.copies.expireExtraCopies(now);
+    this.#forEachSlot((slot) => {
+      this.#sender.sync(slot, now);
+      this.#retention.forgetLogs(slot, now);
+    });
+    this.copies.removeFormerMembers(this.store.slots);
   }
 
   nextWakeAt(): number {
@@ -255,7 +276,7 @@ export class Channels {
 
   /** Everything that is held, as journal records for `restore`. The caller may read them over several turns. */
   backup(): Iterable<Uint8Array> {
-    return copyStore(this.store, BACKUP_STEP_BYTES);
+    return copyStore(this.store);
   }
 
   stats() {

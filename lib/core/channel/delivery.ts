@@ -148,9 +148,10 @@ export class Delivery {
   #catchUp(channel: Channel, now: number): void {
     const { entries } = this.#store;
     const hasReaders = this.#ports.hasReaders(channel.name);
+    if (!hasReaders || channel.isBeingTakenOver) this.#skipUnread(channel, hasReaders);
     let isBehind = false;
     let isHeldUp = false;
-    for (let i = 0; i < channel.length; i++) {
+    for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
       const address = channel.at(i)!;
       const part = entries.partAt(channel, address);
       const { s, stamp, previous } = entries.at(address);
@@ -174,6 +175,23 @@ export class Delivery {
       }
     }
     channel.setBehind(isBehind);
+  }
+
+  /**
+   * Marks committed entries as delivered without looking at them, because no live reader would get them. A feed still gets the
+   * last entry, and the end of the channel, from which it knows where the channel stands.
+   */
+  #skipUnread(channel: Channel, hasFeed: boolean): void {
+    const { entries } = this.#store;
+    if (channel.parts.some(({ log, last, deliveredUpTo }) => last > deliveredUpTo && last > log.committed)) return;
+    let index = hasFeed ? channel.length - 1 : channel.length;
+    while (hasFeed && channel.hasEnded && index > 0 && !entries.at(channel.at(index)!).isEnd) index--;
+    if (index <= 0) return;
+    const stamp = entries.stampOf(channel.at(index - 1)!);
+    for (const part of channel.parts) {
+      const next = entries.firstOf(channel, part.log, index);
+      channel.setDelivered(part, next === undefined ? part.last : entries.at(next).previous, stamp);
+    }
   }
 
   /** Readers have the message from another log, or it is deleted and has no `seq`. Clients need every `seq`, to detect holes. */

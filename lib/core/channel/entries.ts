@@ -176,6 +176,14 @@ export class Entries extends Segments {
     return parts.length === 1 ? parts[0]! : parts.find(({ log }) => entry.isOfLog(log.id))!;
   }
 
+  /** The index of the first entry that readers do not have yet; the channel's length if there is none. */
+  indexOfUndelivered(channel: Channel): number {
+    let index = channel.length;
+    for (const { log, last, deliveredUpTo } of channel.parts)
+      if (deliveredUpTo < last) index = Math.min(index, this.around(channel, log, deliveredUpTo).after);
+    return index;
+  }
+
   /** Readers have the entry, or will never get it. */
   isDelivered(channel: Channel, address: number): boolean {
     return this.partAt(channel, address).deliveredUpTo >= this.sOf(address);

@@ -4,14 +4,15 @@
  * If the journal has grown much, a new one is written slot by slot, without removed messages. New entries go into it meanwhile.
  */
 import { Pieces } from '../memory/pieces.js';
+import type { Slices } from '../slices.js';
 import type { SlotLog } from './log.js';
 import type { JournalPort } from './ports.js';
-import { copyStore } from './slot-copy.js';
+import { COPY_STEP_COST, copyStore } from './slot-copy.js';
 import type { ChannelStore } from './store.js';
 
-/** During a rewrite, this many bytes are written every `REWRITE_STEP_MS`. */
-const REWRITE_STEP_BYTES = 512 * 1024;
-const REWRITE_STEP_MS = 10;
+/** A rewrite rests for this long after this many steps, which keeps it below 50 MB/s. The disk also has new entries to write. */
+const REWRITE_REST_MS = 10;
+const REWRITE_STEPS_AT_ONCE = 16;
 /** A journal that contains deleted messages is rewritten once it is this old. */
 const DELETED_KEPT_MS = 10 * 60_000;
 
@@ -21,6 +22,7 @@ export class Journal {
   readonly #pieces = new Pieces();
   /** Yields what the new journal still lacks; null if no rewrite is under way. */
   #rewriting: Generator<Uint8Array> | null = null;
+  readonly #continueRewrite: () => void;
   #stepAt = Number.POSITIVE_INFINITY;
   #bytes = 0;
   #rewrittenAt = 0;
@@ -31,7 +33,8 @@ export class Journal {
   #hasBegun = false;
   #failure: Error | null = null;
 
-  constructor(store: ChannelStore, port: JournalPort) {
+  constructor(store: ChannelStore, port: JournalPort, slices: Slices) {
+    this.#continueRewrite = slices.job(() => this.#rewriteSome(slices));
     this.#store = store;
     this.#port = port;
   }
@@ -81,7 +84,7 @@ export class Journal {
     this.#beginFile();
     this.#bytesAfterRewrite = Number.POSITIVE_INFINITY;
     this.#rewriting?.return(undefined);
-    this.#rewriting = copyStore(this.#store, REWRITE_STEP_BYTES);
+    this.#rewriting = copyStore(this.#store);
     this.#stepAt = now;
   }
 
@@ -93,10 +96,20 @@ export class Journal {
 
   tick(now: number): void {
     if (now < this.#stepAt) return;
-    this.#stepAt = now + REWRITE_STEP_MS;
-    const step = this.#rewriting!.next();
-    if (step.done === true) this.#complete();
-    else this.onReceived(step.value);
+    this.#stepAt = Number.POSITIVE_INFINITY;
+    this.#continueRewrite();
+  }
+
+  *#rewriteSome(slices: Slices): Generator<number, void> {
+    for (let i = 0; i < REWRITE_STEPS_AT_ONCE; i++) {
+      const step = this.#rewriting!.next();
+      if (step.done === true && i === 0) return this.#complete();
+      if (step.done === true) break;
+      this.onReceived(step.value);
+      this.flush();
+      yield COPY_STEP_COST;
+    }
+    this.#stepAt = slices.now + REWRITE_REST_MS;
   }
 
   /** The new journal is complete, so the old one can be deleted. */

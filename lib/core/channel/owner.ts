@@ -77,6 +77,12 @@ export class Owner {
     for (const request of queue) this.append(request, now);
   }
 
+  /** One of these slots for which publishes wait. */
+  findQueued(slots: ReadonlySet<Slot>): Slot | undefined {
+    for (const slot of this.#queues.keys()) if (slots.has(slot)) return slot;
+    return undefined;
+  }
+
   expireQueued(): void {
     for (const queue of this.#queues.values()) for (const request of queue.splice(0)) request.done(TIMED_OUT);
   }

@@ -7,12 +7,18 @@ import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
 import { Deque } from '../memory/deque.js';
 import type { SlotLog } from './log.js';
+import type { SlotState } from './slot.js';
 import type { WaitingPublish } from './waiting-publish.js';
+
+/** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
+const BACKLOG_WINDOW_BYTES = 512 * 1024;
 
 /** A push (one frame with entries) that the peer has not confirmed yet. */
 export interface Batch {
   readonly number: number;
   readonly bytes: number;
+  /** How many of them are from the backlog. */
+  readonly backlogBytes: number;
   readonly sentAt: number;
   /** The number of the last entry in the push, for each log. */
   readonly lastEntries: ReadonlyMap<ReplicaProgress, number>;
@@ -30,6 +36,10 @@ export class Peer {
   #queuedLogs = new Set<ReplicaProgress>();
   /** When the queued logs have to be sent. */
   #dueAt = Number.POSITIVE_INFINITY;
+  /** Slots of which the peer lacks older entries, for which nobody waits. They are sent in steps, the next at `#backlogAt`. */
+  readonly #backlog = new Set<SlotState>();
+  #backlogAt = 0;
+  #backlogInFlight = 0;
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
   #delegated: WaitingPublish[] = [];
@@ -122,6 +132,29 @@ export class Peer {
     return queued;
   }
 
+  queueBacklog(slot: SlotState): void {
+    this.#backlog.add(slot);
+  }
+
+  /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
+  get backlogAt(): number {
+    const mustWait = this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0;
+    return !this.#isUp || this.#backlog.size === 0 || mustWait ? Number.POSITIVE_INFINITY : this.#backlogAt;
+  }
+
+  /** The slots of the backlog, the oldest first. */
+  get backlog(): Iterable<SlotState> {
+    return this.#backlog;
+  }
+
+  onBacklogSent(slot: SlotState): void {
+    this.#backlog.delete(slot);
+  }
+
+  pauseBacklog(until: number): void {
+    this.#backlogAt = until;
+  }
+
   /** Lets the peer answer this publish once it holds the entry. */
   delegate(publish: WaitingPublish): void {
     this.#delegated.push(publish);
@@ -136,6 +169,7 @@ export class Peer {
   onSent(batch: Batch): void {
     this.#inFlight.push(batch);
     this.#bytesInFlight += batch.bytes;
+    this.#backlogInFlight += batch.backlogBytes;
   }
 
   /** Removes and returns the batches up to this number, which the peer has confirmed. */
@@ -144,6 +178,7 @@ export class Peer {
     while ((this.#inFlight.peek()?.number ?? Number.POSITIVE_INFINITY) <= number) {
       const batch = this.#inFlight.shift()!;
       this.#bytesInFlight -= batch.bytes;
+      this.#backlogInFlight -= batch.backlogBytes;
       batches.push(batch);
     }
     return batches;
@@ -196,6 +231,8 @@ export class Peer {
     this.takeDelegated();
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
+    this.#backlog.clear();
+    this.#backlogInFlight = 0;
   }
 }
 

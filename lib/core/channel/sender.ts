@@ -1,20 +1,31 @@
 /**
  * Sends at the end of a turn what is queued for peers: to each peer one push with the entries that it lacks, then confirmations
- * and other messages. Recent entries are sent as the bytes that are in memory; `copySlot` collects the rest. Copies that do
- * not confirm are asked from time to time what they hold.
+ * and other messages. Recent entries are sent as the bytes that are in memory; `copySlot` collects the rest. Older entries
+ * for which nobody waits, as for a node that joins, are a backlog that goes out in small steps with rests between them. Copies
+ * that do not confirm are asked from time to time what they hold.
  */
 import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
+import type { SlotLog } from './log.js';
 import type { Peer, ReplicaProgress } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
-import { copySlot } from './slot-copy.js';
+import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
 import type { ChannelStore } from './store.js';
 import { successOf, type WaitingPublish } from './waiting-publish.js';
 
 /** Up to this many entries, sending what the peer may already have costs less than asking first. */
 const ASK_ABOVE_ENTRIES = 16;
+
+/** Looking at a slot of the backlog takes as long as sending this many bytes. */
+const SLOT_BYTES = 256;
+/**
+ * The rest after a step of the backlog. A joining node gets steps from all others, and nothing is at risk while it waits, so
+ * for it the rest is longer with each of them.
+ */
+const BACKLOG_REST_MS = 1;
+const JOINING_REST_MS_PER_NODE = 2;
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -31,18 +42,18 @@ export class Sender {
   }
 
   hasWork(now: number): boolean {
-    for (const peer of this.#copies.peers) if (peer.isUp && (peer.dueAt <= now || peer.hasMessages)) return true;
+    for (const peer of this.#copies.peers) if (peer.isUp && (dueAtOf(peer) <= now || peer.hasMessages)) return true;
     return false;
   }
 
   nextWakeAt(): number {
-    return Math.min(...Array.from(this.#copies.peers, ({ dueAt }) => dueAt));
+    return Math.min(...Array.from(this.#copies.peers, dueAtOf));
   }
 
   flush(now: number): void {
     for (const peer of this.#copies.peers) {
       if (!peer.isUp) continue;
-      if (peer.dueAt <= now) this.#push(peer, now);
+      if (dueAtOf(peer) <= now) this.#push(peer, now);
       if (!peer.hasMessages) continue;
       for (const message of peer.takeMessages()) this.#ports.send(peer.id, message);
     }
@@ -52,19 +63,51 @@ export class Sender {
     const bytesMax = Math.min(peer.windowBytes, LIMITS.pushBytes);
     const lastEntries = new Map<ReplicaProgress, number>();
     for (const progress of peer.takeQueuedLogs()) {
-      if (progress.next > progress.log.end) continue;
-      const isComplete =
-        this.#addRecent(progress, bytesMax, lastEntries) ||
-        (this.#pieces.length < bytesMax && this.#addSlot(peer, progress.log.slot, bytesMax, lastEntries));
-      if (!isComplete) peer.queueLog(progress, now);
+      const { log } = progress;
+      if (progress.next > log.end || this.#addRecent(progress, bytesMax, lastEntries)) continue;
+      if (this.#pieces.length >= bytesMax) peer.queueLog(progress, now);
+      else if (!this.#isAwaited(log, peer)) peer.queueBacklog(log.slot);
+      else if (!this.#addSlot(peer, log.slot, bytesMax, lastEntries)) peer.queueLog(progress, now);
     }
+    const awaitedBytes = this.#pieces.length;
+    if (peer.backlogAt <= now) this.#addBacklog(peer, lastEntries, now);
     if (this.#pieces.length === 0) return;
     const bytes = this.#pieces.take();
     const delegated = peer.takeDelegated();
     const number = ++this.#lastBatch;
-    peer.onSent({ number, bytes: bytes.length, sentAt: now, lastEntries, delegated });
+    peer.onSent({
+      number,
+      bytes: bytes.length,
+      backlogBytes: bytes.length - awaitedBytes,
+      sentAt: now,
+      lastEntries,
+      delegated,
+    });
     this.#ports.send(peer.id, { type: 'push', batch: number, bytes });
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
+  }
+
+  /** Whether publishers or readers may wait until the peer has the log: it owns the slot, or a commit may need it. */
+  #isAwaited({ slot, pending }: SlotLog, peer: Peer): boolean {
+    const { table, requiredHolders } = this.#copies;
+    if (table?.ownerOf(slot.number) === peer.id) return true;
+    if (pending === null || pending.length === 0) return false;
+    return !this.#isJoining(peer) || table!.holdersOf(slot.number).length < requiredHolders;
+  }
+
+  #isJoining(peer: Peer): boolean {
+    return !this.#copies.table?.members.some(({ id, live }) => live && id === peer.id);
+  }
+
+  #addBacklog(peer: Peer, lastEntries: Map<ReplicaProgress, number>, now: number): void {
+    let bytesMax = this.#pieces.length + COPY_STEP_BYTES;
+    for (const slot of peer.backlog) {
+      if (this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.onBacklogSent(slot);
+      bytesMax -= SLOT_BYTES;
+      if (this.#pieces.length < bytesMax) continue;
+      const senders = this.#copies.livePeers().length;
+      return peer.pauseBacklog(now + (this.#isJoining(peer) ? JOINING_REST_MS_PER_NODE * senders : BACKLOG_REST_MS));
+    }
   }
 
   /** The usual case: adds recent entries that directly follow what the peer has. Returns false if the peer may lack more. */
@@ -110,19 +153,15 @@ export class Sender {
   // what copies have not confirmed
 
   /** Asks copies that were sent everything, but have not confirmed it, how much they hold. Lost entries are then sent again. */
-  sync(now: number): void {
-    this.#copies.expireExtraCopies(now);
-    for (const slot of this.#store.slots) {
-      for (const log of slot.logs) {
-        log.clearRecent();
-        for (const peer of this.#copies.targetsOf(slot)) {
-          const progress = log.progressOf(peer);
-          if (peer.isUp && progress.match < log.end && progress.next > log.end) peer.queueOffer(log);
-        }
+  sync(slot: SlotState, now: number): void {
+    for (const log of slot.logs) {
+      log.clearRecent();
+      for (const peer of this.#copies.targetsOf(slot)) {
+        const progress = log.progressOf(peer);
+        if (peer.isUp && progress.match < log.end && progress.next > log.end) peer.queueOffer(log);
       }
-      this.#copies.replicateSlot(slot, now);
     }
-    this.#copies.removeFormerMembers(this.#store.slots);
+    this.#copies.replicateSlot(slot, now);
   }
 
   /** Number of entries that too few nodes hold for a commit, in the slots that this node serves. */
@@ -135,4 +174,8 @@ export class Sender {
     }
     return entries;
   }
+}
+
+function dueAtOf({ dueAt, backlogAt }: Peer): number {
+  return Math.min(dueAt, backlogAt);
 }

@@ -10,6 +10,10 @@ import { Peer, type ReplicaProgress } from './peer.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
+/** A step of a long copy has about this many bytes. With the shortest entries it then has this cost (../slices.ts). */
+export const COPY_STEP_BYTES = 32 * 1024;
+export const COPY_STEP_COST = 1_000;
+
 /** An entry that the copy lacks. */
 interface MissingEntry {
   readonly channel: Channel;
@@ -29,16 +33,16 @@ interface PlannedRun {
 }
 
 /**
- * Everything that a node holds, as records of about `stepBytes`, each like a push to a peer (`copy`) that has nothing yet.
+ * Everything that a node holds, as records of about `COPY_STEP_BYTES`, each like a push to a peer (`copy`) that has nothing yet.
  * Changes made meanwhile may or may not be included.
  */
-export function* copyStore(store: ChannelStore, stepBytes: number): Generator<Uint8Array> {
+export function* copyStore(store: ChannelStore): Generator<Uint8Array> {
   const pieces = new Pieces();
   const copy = new Peer('' as NodeId);
   try {
     for (const slot of store.slots) {
-      while (copySlot(store, slot, copy, stepBytes - pieces.length, pieces).size > 0) {
-        if (pieces.length >= stepBytes) yield pieces.take();
+      while (copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces).size > 0) {
+        if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
       }
     }
     if (pieces.length > 0) yield pieces.take();

@@ -5,6 +5,7 @@
  */
 import type { Slot } from '../../wire/ids.js';
 import type { HeldLog } from '../../wire/replication.js';
+import { COST_PER_TURN } from '../slices.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Owner } from './owner.js';
@@ -26,6 +27,10 @@ interface Awaited extends HeldLog {
   readonly until: number;
 }
 
+/** Costs (../slices.ts) of beginning to serve a slot, and each of its channels. */
+const SLOT_COST = 5;
+const CHANNEL_COST = 3;
+
 export class Takeover {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
@@ -36,6 +41,10 @@ export class Takeover {
   /** Slots that were gained a moment ago. The peers are asked only at `#askAt`, because the table may soon change back. */
   #gained: Slot[] = [];
   #askAt = Number.POSITIVE_INFINITY;
+  /** Slots whose round has ended, and that are about to be served. */
+  readonly #ready = new Set<Slot>();
+  readonly #serveReady: (budget: number) => void;
+  #readyAt = 0;
   readonly #awaited = new Map<Slot, Awaited[]>();
   /** Rounds that ended without all answers, each with the slots of which this node held nothing, and so still knows nothing. */
   readonly #unanswered = new Map<
@@ -49,6 +58,7 @@ export class Takeover {
     this.#delivery = delivery;
     this.#owner = owner;
     this.#ports = ports;
+    this.#serveReady = ports.slices.job(() => this.#serveAll());
   }
 
   nextWakeAt(): number {
@@ -60,15 +70,17 @@ export class Takeover {
     for (const round of [...this.#rounds.values()]) if (now >= round.deadline) this.#endRound(round, now);
   }
 
-  gain(slots: readonly Slot[], now: number): void {
+  /** `wasPlanned`: a node has finished joining or leaving, so the table will not change back. */
+  gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
     for (const slot of slots) this.#gained.push(slot);
-    if (this.#copies.livePeers().length === 0) this.#askForGained(now);
+    if (wasPlanned || this.#copies.livePeers().length === 0) this.#askForGained(now);
     else this.#askAt = Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
   }
 
   lose(slots: readonly Slot[], now: number): void {
     for (const number of slots) {
+      this.#ready.delete(number);
       const slot = this.#store.findSlot(number);
       if (slot !== undefined) this.#delivery.onSlotLost(slot);
       // publishes that waited for the takeover get the error `moved`
@@ -165,18 +177,33 @@ export class Takeover {
       const until = now + this.#store.options.extraCopyMs;
       this.#unanswered.set(round.request, { slots: empty, waitingFor: round.waitingFor, until });
     }
-    for (const number of slots) {
-      this.#copies.serve(number);
-      const slot = this.#store.findSlot(number);
-      if (slot === undefined) continue;
-      for (const channel of slot.channels) {
-        this.#store.checkLimit(channel);
-        this.#delivery.onServed(channel);
-      }
-      for (const log of slot.logs) this.#delivery.recheckCommit(log);
-      this.#copies.replicateSlot(slot, now);
+    for (const number of slots) this.#ready.add(number);
+    this.#readyAt = now;
+    this.#serveReady(COST_PER_TURN);
+  }
+
+  /** Slots for which publishes wait come first. */
+  *#serveAll(): Generator<number, void> {
+    for (const next of this.#ready) {
+      while (this.#ready.has(next)) yield this.#serve(this.#owner.findQueued(this.#ready) ?? next);
     }
-    if (slots.length > 0) this.#ports.ownershipChanged(slots, [], now);
-    for (const number of slots) this.#owner.retryQueued(number, now);
+  }
+
+  /** Returns the cost. */
+  #serve(number: Slot): number {
+    const now = Math.max(this.#readyAt, this.#ports.slices.now);
+    this.#ready.delete(number);
+    this.#copies.serve(number);
+    const slot = this.#store.findSlot(number);
+    for (const channel of slot?.channels ?? []) {
+      this.#store.checkLimit(channel);
+      this.#delivery.onServed(channel);
+    }
+    for (const log of slot?.logs ?? []) this.#delivery.recheckCommit(log);
+    if (slot !== undefined) this.#copies.replicateSlot(slot, now);
+    this.#ports.ownershipChanged([number], [], now);
+    this.#owner.retryQueued(number, now);
+    // an empty slot costs nothing, so a node that starts alone serves at once
+    return slot === undefined ? 0 : SLOT_COST + slot.channels.length * CHANNEL_COST;
   }
 }
