@@ -5,6 +5,7 @@ import { LineDecoder } from '../config/text.js';
 import { HalodError } from '../wire/errors.js';
 import { LIMITS } from '../wire/limits.js';
 import { checkSize } from '../wire/payload.js';
+import { ceilingMs } from '../wire/retry.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
@@ -71,7 +72,7 @@ async function postWithRetries<T>(body: string, options: PublishOptions): Promis
     } catch (error) {
       if (!(error instanceof CommandError) || !error.retry || error.code === 'unreachable' || tries === TRIES_MAX)
         throw error;
-      await pause(100 * 2 ** tries * Math.random());
+      await pause(ceilingMs(100, Number.POSITIVE_INFINITY, tries) * Math.random());
     }
   }
 }

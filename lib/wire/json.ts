@@ -90,7 +90,18 @@ const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
 const EXACT_DIGITS = 15;
 
 /** The strings in nearly every publish, by their length. A new string takes several times as long to create and to use as a key. */
-const COMMON_STRINGS = [[], [], ['id'], ['seq', 'ref'], ['data', 'type'], [], [], ['channel', 'publish'], ['messages'], ['publisher']];
+const COMMON_STRINGS = [
+  [],
+  [],
+  ['id'],
+  ['seq', 'ref'],
+  ['data', 'type'],
+  [],
+  [],
+  ['channel', 'publish'],
+  ['messages'],
+  ['publisher'],
+];
 
 /** Every method throws a HalodError at the first byte that is not JSON, or after too many values. */
 class Scanner {

@@ -17,7 +17,9 @@ test('data of any depth is only marked, and `__proto__` is no field', (t) => {
 
 test('the values in data do not add up to the limit for a frame', (t) => {
   const data = new Array(100).fill({});
-  const { messages } = parseMessages(JSON.stringify({ messages: new Array(1_000).fill({ data }) })) as { messages: unknown[] };
+  const { messages } = parseMessages(JSON.stringify({ messages: new Array(1_000).fill({ data }) })) as {
+    messages: unknown[];
+  };
   t.is(messages.length, 1_000);
   t.throws(() => parseJson(JSON.stringify(new Array(LIMITS.jsonValuesMax).fill([]))), { code: 'too-large' });
 });

@@ -1,4 +1,5 @@
 /** How long to wait before the next attempt to connect, to get a token or to publish. */
+import { ceilingMs } from '../../wire/retry.js';
 import { CLIENT_LIMITS } from './limits.js';
 import type { ConnectionOptions } from './ports.js';
 
@@ -9,9 +10,4 @@ import type { ConnectionOptions } from './ports.js';
 export function backoffMs(options: ConnectionOptions, tries: number, random: number): number {
   const { backoffBaseMs = CLIENT_LIMITS.backoffBaseMs, backoffCapMs = CLIENT_LIMITS.backoffCapMs } = options;
   return random * ceilingMs(backoffBaseMs, backoffCapMs, tries);
-}
-
-export function ceilingMs(baseMs: number, capMs: number, tries: number): number {
-  // 16 only keeps the power finite, because the cap applies long before
-  return Math.min(capMs, baseMs * 2 ** Math.min(tries, 16));
 }

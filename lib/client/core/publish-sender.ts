@@ -6,7 +6,7 @@
 import type { Data, PublishOutcome } from '../../wire/client.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { MessageKind } from '../../wire/message-kind.js';
-import { ceilingMs } from './backoff.js';
+import { ceilingMs } from '../../wire/retry.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';

@@ -1,4 +1,5 @@
 /** Publishes and deletes messages for an app. Each request is retried with the same id for up to 30 seconds. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
@@ -7,6 +8,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { kindOf } from '../../wire/message-kind.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
+import { ceilingMs } from '../../wire/retry.js';
 import type { NodeContext } from '../node-context.js';
 
 export interface AppPublishOptions {
@@ -66,10 +68,11 @@ export function deleteMessages(
 async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
-  for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
+  for (let tries = 0; ; tries++) {
     const result = await append(context, { ...message, firstTriedAt });
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
+    const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
     const mustGiveUp = context.core.state === 'left' || context.now() + waitMs > firstTriedAt + RETRY_FOR_MS;
     if (!error.retry || error.code === finalCode || mustGiveUp) throw error;
     await delay(waitMs);

@@ -3,6 +3,7 @@
  * Two nodes keep only one link. A dialer drops a new one if it still has the old one. A listener takes the new one, because the
  * dialer must have lost the old one. If both dialled at the same time, the link that the node with the smaller id dialled stays.
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
@@ -11,6 +12,7 @@ import type { DialFailure } from '../../core/membership/types.js';
 import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
+import { ceilingMs } from '../../wire/retry.js';
 import type { Log } from '../log.js';
 import { NEW_LINK_PAYLOAD_MAX } from '../transports/ws-internals.js';
 import { type Address, peerUrlOf } from './addresses.js';
@@ -331,8 +333,7 @@ export class PeerLinks implements LinkOwner {
     this.#waitingFrames.delete(peer);
     if (this.#stopped || this.#up.has(peer)) return;
     const backoff = this.#backoff.get(peer) ?? { failures: 0, until: 0 };
-    const spanMs = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** backoff.failures);
-    backoff.failures++;
+    const spanMs = ceilingMs(BACKOFF_MIN_MS, BACKOFF_MAX_MS, backoff.failures++);
     backoff.until = performance.now() + spanMs * (0.5 + Math.random() / 2);
     this.#backoff.set(peer, backoff);
     // the peer is not gone, but uses the link that it dialled itself
