@@ -3,15 +3,21 @@
  * was stored twice, because its publisher sent it again to another owner, history shows only the earlier entry. When a channel
  * is cleared, the ids of its messages are free again.
  */
-import { messageIdOf, type NewMessage } from '../../wire/entry.js';
+
+import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import type { Slices, Work } from '../slices.js';
+import type { EntryRequest } from '../types.js';
 import type { Channel } from './channel.js';
 import { type Entries, ownsId } from './entries.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
 
+/** See `findPublished`. */
+type Published = number | 'deleted' | 'removed' | null;
+/** Reads an entry, and erases it first if a deletion has not got to it yet. */
+type EntryAt = (channel: Channel, address: number) => EntryReader;
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
 /** The cost of freeing an id: see ../slices.ts. */
@@ -19,6 +25,7 @@ const FREE_COST = 0.5;
 
 export class Deduplicator {
   readonly #entries: Entries;
+  readonly #entryAt: EntryAt;
   readonly #idTtlMs: number;
   readonly #ids = new KnownIds();
   #producers = 0;
@@ -31,7 +38,8 @@ export class Deduplicator {
   /** For channels whose freed ids are still being deleted: the `clearedStamp`s with which those were hashed. */
   readonly #freeing = new Map<Channel, Set<number>>();
 
-  constructor(entries: Entries, idTtlMs: number, slices: Slices) {
+  constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt) {
+    this.#entryAt = entryAt;
     this.#slices = slices;
     this.#idTtlMs = idTtlMs;
     this.#entries = entries;
@@ -145,7 +153,7 @@ export class Deduplicator {
   onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
     const { user, publisher, seq, explicitId } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
-    if (!ownsId(entry, channel.clearedStamp) || !this.hasId(channel, entry)) return;
+    if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return;
     const duplicate = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
     if (duplicate !== undefined && !this.#isIdUsedAgain(entry, duplicate, 0)) this.#hide(channel, duplicate);
   }
@@ -172,14 +180,42 @@ export class Deduplicator {
     this.#mayHaveDuplicates = new Set();
   }
 
-  /** Whether a message with this id is in history, or was until recently. */
-  hasId(channel: Channel, message: Identified): boolean {
-    return this.#ids.has(hashOf(channel, message));
+  /**
+   * For the owner: what the channel has or had of a message that is being published. `deleted`: it must not come back. `removed`:
+   * retention has removed it. A number is the address of its entry. Null: it is to be stored.
+   */
+  findPublished(channel: Channel, { entry, firstTriedAt }: EntryRequest, producer: Producer | undefined): Published {
+    const hasKnownNumber = producer !== undefined && entry.seq <= producer.seq;
+    const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
+    if (!hasKnownNumber && !hasKnownId && !channel.hasDeletions) return null;
+    const deletion = channel.deletionOf(entry.id);
+    // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
+    const isRetry = deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
+    if (!hasKnownNumber && !hasKnownId && !isRetry) return null;
+    const address = this.#entries.find(channel, entry, isRetry ? 0 : channel.clearedStamp);
+    const wasRemoved = hasKnownId || (hasKnownNumber && entry.seq <= producer.removedSeq);
+    if (address === undefined && !wasRemoved) return null;
+    if (!isRetry && this.#isDeleted(channel, entry, address)) return 'deleted';
+    // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
+    return entry.seq > 0 && !hasKnownNumber ? null : (address ?? 'removed');
   }
 
-  /** Whether the message was deleted, and retention has recently removed what was left of it. */
-  wasDeleted(channel: Channel, message: Identified): boolean {
-    return this.#ids.has(hashOfDeleted(channel, message));
+  #isDeleted(channel: Channel, entry: Entry, address: number | undefined): boolean {
+    if (address !== undefined) return this.#entryAt(channel, address).isErased;
+    const isNamed = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
+    return isNamed || this.#ids.has(hashOfDeleted(channel, entry));
+  }
+
+  /** Whether the entry only repeats a message for a reader. `has` says whether the reader has another entry of that message. */
+  isRepeat(channel: Channel, address: number, has: (other: number) => boolean): boolean {
+    const others = channel.otherEntriesOf(address);
+    // without others, the earlier entry of a duplicate was removed
+    return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(has);
+  }
+
+  /** Whether a message with this id is in history, or was until recently. */
+  #hasId(channel: Channel, message: Identified): boolean {
+    return this.#ids.has(hashOf(channel, message));
   }
 
   #producerOf(channel: Channel, entry: EntryReader, now: number): Producer {

@@ -198,10 +198,9 @@ export class Delivery {
   #mustSkip(channel: Channel, address: number | undefined): boolean {
     if (address === undefined) return false;
     const { entries } = this.#store;
-    const { isErased, isDuplicate, seq } = entries.at(address);
+    const { isErased, seq } = entries.at(address);
     if (isErased && seq === 0) return true;
-    const others = channel.otherEntriesOf(address);
-    return others.length === 0 ? isDuplicate : others.some((other) => entries.isDelivered(channel, other));
+    return this.#store.deduplicator.isRepeat(channel, address, (other) => entries.isDelivered(channel, other));
   }
 
   /** Moves readers past an entry that they do not get. */

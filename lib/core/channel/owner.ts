@@ -10,21 +10,12 @@ import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
 import { Deque } from '../memory/deque.js';
 import type { Random } from '../random.js';
-import {
-  type AppendResult,
-  type Entry,
-  type EntryRequest,
-  OVERLOADED,
-  refusal,
-  SLOT_MOVED,
-  TIMED_OUT,
-} from '../types.js';
+import { type AppendResult, type EntryRequest, OVERLOADED, refusal, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
 import type { SlotLog } from './log.js';
-import type { Producer } from './producers.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
@@ -106,7 +97,9 @@ export class Owner {
     if (this.#copies.refusesPublishes) return request.done(TOO_FEW_NODES);
     const { seq, user, publisher, kind } = request.entry;
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
-    if (channel !== undefined && this.#answerIfKnown(request, channel, producer, now)) return;
+    const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
+    if (known === 'deleted') return request.done(MESSAGE_DELETED);
+    if (known !== null) return this.#answerDuplicate(request, channel!, known, now);
     // before the order, because each refusal leaves a hole in the publisher's numbers
     if (channel?.hasEnded && kind !== 'deletion') return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
@@ -164,35 +157,8 @@ export class Owner {
       : null;
   }
 
-  /** Answers a publish whose message the channel has or had. Returns false if it is to be stored. */
-  #answerIfKnown(request: EntryRequest, channel: Channel, producer: Producer | undefined, now: number): boolean {
-    const { entries, deduplicator } = this.#store;
-    const hasKnownNumber = producer !== undefined && request.entry.seq <= producer.seq;
-    const hasKnownId = request.entry.explicitId !== '' && deduplicator.hasId(channel, request.entry);
-    if (!hasKnownNumber && !hasKnownId && !channel.hasDeletions) return false;
-    const deletion = channel.deletionOf(request.entry.id);
-    // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
-    const isRetry = deletion !== undefined && request.firstTriedAt + 1 < deletion.askedAt;
-    if (!hasKnownNumber && !hasKnownId && !isRetry) return false;
-    const address = entries.find(channel, request.entry, isRetry ? 0 : channel.clearedStamp);
-    const wasRemoved = hasKnownId || (hasKnownNumber && request.entry.seq <= producer.removedSeq);
-    if (address === undefined && !wasRemoved) return false;
-    if (!isRetry && this.#isDeleted(request.entry, channel, address)) request.done(MESSAGE_DELETED);
-    // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
-    else if (request.entry.seq > 0 && !hasKnownNumber) return false;
-    else this.#answerDuplicate(request, channel, address, now);
-    return true;
-  }
-
-  /** `address`: the entry of the message; undefined if retention has removed it. */
-  #isDeleted(entry: Entry, channel: Channel, address: number | undefined): boolean {
-    if (address !== undefined) return this.#store.entryAt(channel, address).isErased;
-    const isNamed = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
-    return isNamed || this.#store.deduplicator.wasDeleted(channel, entry);
-  }
-
-  #answerDuplicate(request: EntryRequest, channel: Channel, address: number | undefined, now: number): void {
-    if (address === undefined) {
+  #answerDuplicate(request: EntryRequest, channel: Channel, address: number | 'removed', now: number): void {
+    if (address === 'removed') {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
       request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });

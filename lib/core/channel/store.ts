@@ -65,7 +65,7 @@ export class ChannelStore {
     this.#ports = ports;
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
-    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices);
+    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
     this.deletions = new Deletions(this.entries, this.deduplicator, ports.slices);
   }
 

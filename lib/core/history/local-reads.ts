@@ -326,10 +326,9 @@ export class LocalReads {
     if (!isDuplicate) return true;
     // history shows a duplicate only until readers have an earlier entry of the same message
     const { entries } = this.#store;
-    const others = channel.otherEntriesOf(address);
     const isShownInstead = (other: number) =>
       entries.isDelivered(channel, other) && entries.stampOf(other) < entries.stampOf(address);
-    return others.length > 0 && !others.some(isShownInstead);
+    return !this.#store.deduplicator.isRepeat(channel, address, isShownInstead);
   }
 }
 
@@ -395,12 +394,9 @@ class Reading {
 
   #readerHas(address: number): boolean {
     const { entries } = this.#store;
-    const others = this.#channel.otherEntriesOf(address);
-    // the earlier entry of a duplicate was removed
-    if (others.length === 0) return entries.at(address).isDuplicate;
     const hasRead = (other: number) =>
       entries.sOf(other) <= lastEntryOf(this.#position, entries.partAt(this.#channel, other).log.id);
-    return others.some(hasRead);
+    return this.#store.deduplicator.isRepeat(this.#channel, address, hasRead);
   }
 
   #partOf(index: number): ChannelPart {
