@@ -73,6 +73,16 @@ export function withoutData(entry: Entry): Entry {
   return { ...entry, data: 'null', kind: isEnd(entry.kind) ? entry.kind : 'erased' };
 }
 
+/** What a deletion deletes: the id of a message, or null for all; undefined for another kind, or what a faulty node wrote. */
+export function idToDelete({ kind, data }: Pick<NewMessage, 'kind' | 'data'>): string | null | undefined {
+  try {
+    const id: unknown = kind === 'deletion' ? JSON.parse(data as string) : undefined;
+    return id === null || typeof id === 'string' ? id : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 export function messageIdOf(m: Pick<NewMessage, 'explicitId' | 'publisher' | 'seq'>): string {
   return m.explicitId === '' ? `${m.publisher}.${m.seq}` : m.explicitId;
 }

@@ -1,6 +1,5 @@
 /** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
-import { messageIdOf } from '../../wire/entry.js';
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import { idToDelete, messageIdOf } from '../../wire/entry.js';
 import type { Slices, Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
@@ -83,15 +82,5 @@ export class Deletions {
     channel.onErased(this.#entries.at(address));
     this.#erased++;
     for (const other of others) this.#eraseIfDeleted(channel, other);
-  }
-}
-
-/** The id of the message to delete, or null for all messages; undefined if a faulty node wrote something else. */
-function idToDelete({ data }: EntryReader): string | null | undefined {
-  try {
-    const id: unknown = JSON.parse(data as string);
-    return id === null || typeof id === 'string' ? id : undefined;
-  } catch {
-    return undefined;
   }
 }

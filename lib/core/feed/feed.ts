@@ -3,9 +3,10 @@
  * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
  * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
  */
-import { ephemeralEntry } from '../../wire/entry.js';
+import { ephemeralEntry, idToDelete } from '../../wire/entry.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
+import { isEnd } from '../../wire/message-kind.js';
 import { mergePositions, type Position, shortened } from '../../wire/position.js';
 import type { Entry, Gap } from '../types.js';
 import type { FeedReader } from './reader.js';
@@ -178,8 +179,11 @@ export class Feed {
   }
 }
 
-function endIdAfter({ kind, id, data }: Entry, endId: string | null): string | null {
-  if (kind === 'end' || kind === 'failure') return id;
-  // deleting the message that ended the channel, or all (`null`), opens it again
-  return kind === 'deletion' && data !== 'null' && data !== JSON.stringify(endId) ? endId : null;
+/** A feed on another node than the owner's has no `Channel` to ask, so it follows the end by the entries that it delivers. */
+function endIdAfter(entry: Entry, endId: string | null): string | null {
+  if (isEnd(entry.kind)) return entry.id;
+  if (endId === null) return null;
+  // only deletions follow an end; deleting that message, or all, opens the channel again
+  const deleted = idToDelete(entry);
+  return typeof deleted === 'string' && deleted !== endId ? endId : null;
 }

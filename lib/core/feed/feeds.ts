@@ -3,6 +3,7 @@
  * new owner, from the feed's position (`cursor`). Invariant: the next message of a live reader comes directly after that
  * position, or the reader gets a gap notice first.
  */
+import { idToDelete } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import {
@@ -224,7 +225,7 @@ export class Feeds {
     let hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
     if (feed.mayHaveDuplicates && this.#delivered.has(hash))
       return feed.deliverPosition(parsePosition(positionAfter(entry)));
-    if (entry.kind === 'deletion' && entry.data === 'null') {
+    if (idToDelete(entry) === null) {
       // the channel was cleared, so its ids are free again
       feed.idSeed = ++this.#lastIdSeed;
       hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);

@@ -1,7 +1,9 @@
 /** Checks whether the token of a client or app allows what it sends to its node. */
+
 import type { PublishItem } from '../../wire/client.js';
 import { ANONYMOUS } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
+import { isEnd } from '../../wire/message-kind.js';
 import { checkUser } from '../../wire/names.js';
 import { matches } from '../pattern.js';
 import type { Grants } from './types.js';
@@ -51,6 +53,5 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
 
 /** Only an app may end a channel, because that closes it for everyone. @throws HalodError `forbidden` */
 export function checkMayEnd({ kind }: PublishItem, { isApp }: Grants): void {
-  const isEnd = kind === 'end' || kind === 'failure';
-  if (isEnd && !isApp) throw new HalodError('forbidden', 'only an app, with the API key, may end a channel');
+  if (isEnd(kind) && !isApp) throw new HalodError('forbidden', 'only an app, with the API key, may end a channel');
 }
