@@ -5,9 +5,10 @@
 import type { AppendResult } from '../wire/entry.js';
 import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
+import { encodeFrame } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
 import type { ClusterClock } from './clock.js';
-import { encodeFrame, PeerOutbox } from './peer-outbox.js';
+import { PeerOutbox } from './peer-outbox.js';
 
 export const REPORT_INTERVAL_MS = 2_000;
 
@@ -27,7 +28,7 @@ export interface PeerNetworkPorts {
 export class PeerNetwork {
   readonly #ports: PeerNetworkPorts;
   readonly #clock: ClusterClock;
-  readonly #outbox = new PeerOutbox();
+  readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since. */
   readonly #unreachable = new Set<NodeId>();
@@ -72,7 +73,7 @@ export class PeerNetwork {
   /** `isBroken`: the link was not closed on purpose. */
   onLinkDown(peer: NodeId, isBroken: boolean): void {
     this.#linked.delete(peer);
-    this.#outbox.delete(peer);
+    this.#outboxes.delete(peer);
     if (this.#ports.urlOf(peer) === undefined) {
       this.#connections.delete(peer);
       this.#wires.delete(peer);
@@ -137,7 +138,7 @@ export class PeerNetwork {
 
   /** Sends with the next flush. */
   send(to: NodeId, message: EncodedMessage, roughBytes: number): void {
-    this.#outbox.add(to, message, roughBytes);
+    this.#outboxOf(to).add(message, roughBytes);
     this.#ports.requestFlush();
   }
 
@@ -147,7 +148,7 @@ export class PeerNetwork {
 
   /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
   answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
-    this.#outbox.answer(to, req, result, isDelegated);
+    this.#outboxOf(to).answer(req, result, isDelegated);
     this.#ports.requestFlush();
   }
 
@@ -159,16 +160,25 @@ export class PeerNetwork {
 
   /** `urgent` leaves out peers for which only answers to publishes wait. */
   flush(what: 'urgent' | 'all'): void {
-    this.#outbox.flush(what, this.#ports.viewDigest(), this.#ports.iteration(), (to, frame) => {
-      const url = this.#ports.urlOf(to);
-      if (url !== undefined) this.#ports.sendFrame(to, url, frame);
-      else this.#outbox.delete(to);
-    });
+    const [viewDigest, iteration] = [this.#ports.viewDigest(), this.#ports.iteration()];
+    for (const [to, outbox] of this.#outboxes) {
+      if (what === 'urgent' && !outbox.isUrgent) continue;
+      for (const messages of outbox.take()) {
+        const url = this.#ports.urlOf(to);
+        if (url === undefined) this.#outboxes.delete(to);
+        else this.#ports.sendFrame(to, url, encodeFrame(viewDigest, iteration, messages));
+      }
+    }
   }
 
   /** A frame with only this message. */
   frameOf(message: EncodedMessage): Uint8Array {
     return encodeFrame(this.#ports.viewDigest(), this.#ports.iteration(), [message]);
+  }
+
+  #outboxOf(peer: NodeId): PeerOutbox {
+    if (!this.#outboxes.has(peer)) this.#outboxes.set(peer, new PeerOutbox());
+    return this.#outboxes.get(peer)!;
   }
 
   #sendTime(peer: NodeId, now: number): void {

@@ -2,9 +2,9 @@
 import test from 'ava';
 import type { HistoryResult, ResultCallback } from '../../lib/core/api.js';
 import { JournalError } from '../../lib/core/errors.js';
-import { decodeFrame } from '../../lib/core/peer-outbox.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { decodeFrame } from '../../lib/wire/peer-frame.js';
 import { formatPosition } from '../../lib/wire/position.js';
 import { decodeRouting, ROUTING_FROM } from '../../lib/wire/routing.js';
 import { TestCluster, type TestNode } from './cluster.js';

@@ -2,10 +2,11 @@
  * Whatever a member sends may at worst close its own link. To test this, valid frames are recorded, with every type of message,
  * then changed at random and sent to the other nodes.
  */
-import { decodeFrame } from '../../lib/core/peer-outbox.js';
+
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { encodeMembership } from '../../lib/wire/membership.js';
+import { decodeFrame } from '../../lib/wire/peer-frame.js';
 import { encodePresence } from '../../lib/wire/presence.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { encodeRevocations } from '../../lib/wire/revocations.js';

@@ -1,10 +1,10 @@
 /** The worst that a malicious member can do. It knows the cluster secret, and can send anything. */
 import test from 'ava';
 import { signedBytes } from '../../lib/core/membership/record.js';
-import { PeerOutbox } from '../../lib/core/peer-outbox.js';
 import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
+import { PeerOutbox } from '../../lib/wire/peer-frame.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { type EncodedMessage, encodeRouting } from '../../lib/wire/routing.js';
 import { Inspection } from '../sim/delivery/inspection.js';

@@ -1,7 +1,6 @@
 /** The encoding of membership messages does not change, and malformed ones are refused. */
 import test from 'ava';
 import { Packr } from 'msgpackr';
-import { encodeFrame } from '../../lib/core/peer-outbox.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import {
@@ -10,6 +9,7 @@ import {
   type MemberRecord,
   type MembershipMessage,
 } from '../../lib/wire/membership.js';
+import { encodeFrame } from '../../lib/wire/peer-frame.js';
 import { FRAME_HEADER_BYTES, sizeOfMessage } from '../sim/membership/codec-size.js';
 import { idOfNumber } from '../sim/membership/member-program.js';
 

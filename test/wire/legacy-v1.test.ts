@@ -2,10 +2,10 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { Unpackr } from 'msgpackr';
-import { decodeFrame, encodeFrame } from '../../lib/core/peer-outbox.js';
 import { frameFromV1, frameToV1 } from '../../lib/node/links/legacy-v1.js';
 import { bytesOf, readForwarded } from '../../lib/wire/entry-bytes.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import { decodeFrame, encodeFrame } from '../../lib/wire/peer-frame.js';
 import { decodeRouting, type EncodedMessage, encodeRouting, type Forward } from '../../lib/wire/routing.js';
 
 const unpackr = new Unpackr({ useRecords: false });

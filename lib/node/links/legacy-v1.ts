@@ -8,7 +8,7 @@
  *   47 for 58   `feed-entries` and `read-answer` (wire/routing.ts), in which each entry is a list:
  *   52 for 59   [log, s, user, id, publisher, seq, time, data, others, kind?], or [user, id, time, data] if it is ephemeral
  */
-import { decodeFrame, encodeFrame } from '../../core/peer-outbox.js';
+
 import { ByteReader, ByteWriter } from '../../wire/bytes.js';
 import type { Data } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
@@ -17,6 +17,7 @@ import { fail, list, text, uint } from '../../wire/fields.js';
 import type { LogId, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { MESSAGE_KINDS, type MessageKind } from '../../wire/message-kind.js';
+import { decodeFrame, encodeFrame } from '../../wire/peer-frame.js';
 import { decodeRouting, type EncodedMessage, encodeRouting, type Forward } from '../../wire/routing.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 

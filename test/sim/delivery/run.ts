@@ -4,7 +4,7 @@
  */
 
 import { TIMINGS } from '../../../lib/core/membership/options.js';
-import { decodeFrame } from '../../../lib/core/peer-outbox.js';
+import { decodeFrame } from '../../../lib/wire/peer-frame.js';
 import { type CheckOptions, HistoryChecker } from '../checkers/checker.js';
 import type { HistoryBody, HistoryEvent } from '../checkers/history.js';
 import type { HistoryCounts } from '../checkers/verdict.js';
