@@ -49,13 +49,3 @@ function messageOf(entry: Entry): Map<string, unknown> {
   const message = (toMsgpack(wireMessageOf({ ...entry, data: 'null' })) as Map<string, unknown>).set('data', value);
   return isExact ? message : message.set('json', data);
 }
-
-/** For clients. A frame contains one message or a list of them. */
-export function readServerMsgpack(bytes: Uint8Array): ServerMessage[] {
-  const value = fromMsgpack(unpackr.unpack(bytes)) as ServerMessage | ServerMessage[];
-  return Array.isArray(value) ? value : [value];
-}
-
-export function clientMsgpack(message: object): Uint8Array {
-  return packr.pack(toMsgpack(message));
-}

@@ -6,9 +6,9 @@ import { createNode } from '../../lib/index.js';
 import type { Node } from '../../lib/node/node.js';
 import type { NodeContext } from '../../lib/node/node-context.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
-import { clientMsgpack, readServerMsgpack } from '../../lib/wire/codec-client-msgpack.js';
 import type { AppendResult } from '../../lib/wire/entry.js';
 import { HalodError } from '../../lib/wire/errors.js';
+import { clientMsgpack, readServerMsgpack } from '../wire/client-msgpack.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until, within } from './running.js';
 
 interface Message {

@@ -3,8 +3,8 @@ import test from 'ava';
 import { SignJWT } from 'jose';
 import { connect, type Message } from '../../lib/client/index.js';
 import type { TransportName } from '../../lib/client/transports/transport.js';
-import { readServerMsgpack } from '../../lib/wire/codec-client-msgpack.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { readServerMsgpack } from '../wire/client-msgpack.js';
 import { call, post, startNode, TestSocket, TestStream, until, within } from './running.js';
 
 const SECRET = 'a secret of more than thirty-two bytes';

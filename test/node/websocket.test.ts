@@ -2,9 +2,9 @@
 import { connect } from 'node:net';
 import test from 'ava';
 import { Packr } from 'msgpackr';
-import { readServerMsgpack } from '../../lib/wire/codec-client-msgpack.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { readServerMsgpack } from '../wire/client-msgpack.js';
 import { call, post, startNode, TestSocket, until, WS_CLOSE } from './running.js';
 
 const packr = new Packr({ useRecords: false });

@@ -11,18 +11,13 @@ import {
   readPublishBody,
   serverJson,
 } from '../../lib/wire/codec-client.js';
-import {
-  clientMsgpack,
-  entryMsgpack,
-  readMsgpackFrame,
-  readServerMsgpack,
-  serverMsgpack,
-} from '../../lib/wire/codec-client-msgpack.js';
+import { entryMsgpack, readMsgpackFrame, serverMsgpack } from '../../lib/wire/codec-client-msgpack.js';
 import type { Entry } from '../../lib/wire/entry.js';
 import { type ErrorBody, HalodError } from '../../lib/wire/errors.js';
 import type { LogId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { scanMsgpack } from '../../lib/wire/msgpack-scan.js';
+import { clientMsgpack, readServerMsgpack } from './client-msgpack.js';
 
 interface Read {
   readonly messages: ClientMessage[];
