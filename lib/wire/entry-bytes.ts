@@ -27,15 +27,18 @@ import {
   LOCAL_FLAGS,
   NAMES_ARE_ASCII,
   PART,
+  readStamp,
+  readUint32,
   S_AT,
   STAMP_AT,
+  writeStamp,
+  writeUint32,
 } from './entry-head.js';
 import type { LogId, Slot } from './ids.js';
 import { isData } from './json.js';
 import { LIMITS } from './limits.js';
 import { isEnd, MESSAGE_KINDS, type MessageKind } from './message-kind.js';
 import { isLongerThan } from './names.js';
-import { readStamp, readUint32, writeStamp, writeUint32 } from './numbers.js';
 import { TAGGED_FIELDS, type TaggedFields, taggedFieldsOf } from './tagged-fields.js';
 
 const BACK_AT = 15;

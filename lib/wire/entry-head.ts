@@ -1,5 +1,4 @@
 /** The first fields of an entry (entry-bytes.ts), at fixed offsets: flags, length, time (`stamp`) and number in its log (`s`). */
-import { readStamp, readUint32 } from './numbers.js';
 
 /** The two lowest bits of a head say what follows: an entry, or one of the parts in push.ts. */
 export const PART = { entry: 1, run: 2, removed: 3 } as const;
@@ -58,4 +57,30 @@ export function markDuplicate(buffer: Buffer, start: number): void {
 /** Clears the flags that only concern the sender's memory. */
 export function clearLocalFlags(buffer: Buffer, start: number): void {
   buffer[start + 1]! &= ~(LOCAL_FLAGS >> 8);
+}
+
+// numbers are little-endian; these are faster than the methods of Buffer, which check their arguments
+
+export function writeUint32(buffer: Buffer, at: number, value: number): void {
+  buffer[at] = value;
+  buffer[at + 1] = value >>> 8;
+  buffer[at + 2] = value >>> 16;
+  buffer[at + 3] = value >>> 24;
+}
+
+export function readUint32(buffer: Buffer, at: number): number {
+  return (buffer[at]! | (buffer[at + 1]! << 8) | (buffer[at + 2]! << 16) | (buffer[at + 3]! << 24)) >>> 0;
+}
+
+export function writeStamp(buffer: Buffer, at: number, stamp: number): void {
+  const high = Math.floor(stamp / 2 ** 32);
+  writeUint32(buffer, at, stamp - high * 2 ** 32);
+  buffer[at + 4] = high;
+  buffer[at + 5] = high >>> 8;
+  buffer[at + 6] = high >>> 16;
+}
+
+export function readStamp(buffer: Buffer, at: number): number {
+  const high = buffer[at + 4]! | (buffer[at + 5]! << 8) | (buffer[at + 6]! << 16);
+  return high * 2 ** 32 + readUint32(buffer, at);
 }

@@ -11,7 +11,7 @@ export interface Producer {
   seq: number;
   /** The highest number that retention removed. */
   removedSeq: number;
-  /** Retention has removed all entries of the channel with stamps (times) up to this one. */
+  /** Retention has removed all entries of the channel with stamps up to this one. */
   removedStamp: number;
   seenAt: number;
 }
