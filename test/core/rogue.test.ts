@@ -4,7 +4,7 @@ import { signedBytes } from '../../lib/core/membership/record.js';
 import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
-import { PeerOutbox } from '../../lib/wire/peer-frame.js';
+import { encodeFrame } from '../../lib/wire/peer-frame.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { type EncodedMessage, encodeRouting } from '../../lib/wire/routing.js';
 import { Inspection } from '../sim/delivery/inspection.js';
@@ -13,12 +13,9 @@ import { TestCluster, type TestNode } from './cluster.js';
 
 /** Sends a message from the rogue to every other live node. */
 function sendToAll(cluster: TestCluster, rogue: TestNode, message: EncodedMessage): void {
-  const outbox = new PeerOutbox();
-  const to = cluster.nodes.filter((node) => node !== rogue && node.alive);
-  for (const { core } of to) outbox.add(core.id, message, 0);
-  outbox.flush('all', rogue.core.membership.digest(), '', (id, frame) => {
-    to.find(({ core }) => core.id === id)!.core.onFrame(rogue.core.id, new Uint8Array(frame), cluster.now);
-  });
+  const frame = encodeFrame(rogue.core.membership.digest(), '', [message]);
+  for (const { core } of cluster.nodes.filter((node) => node !== rogue && node.alive))
+    core.onFrame(rogue.core.id, new Uint8Array(frame), cluster.now);
 }
 
 /** A correctly signed record of a node that does not exist. */

@@ -183,7 +183,7 @@ export class Feed {
 function endIdAfter(entry: Entry, endId: string | null): string | null {
   if (isEnd(entry.kind)) return entry.id;
   if (endId === null) return null;
-  // only deletions follow an end; deleting that message, or all, opens the channel again
+  // the channel is open again if its end or all is deleted, or if a new message follows
   const deleted = idToDelete(entry);
   return typeof deleted === 'string' && deleted !== endId ? endId : null;
 }
