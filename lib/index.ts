@@ -5,13 +5,20 @@ export type { RevocationResult } from './core/access/spread.js';
 export type { ClusterInfo, DrainProgress, NodeInfo, NodeState } from './core/api.js';
 export type { Core as NodeCore } from './core/node.js';
 export type { Snapshot } from './core/presence/types.js';
-export type { Action } from './core/session/types.js';
 export type { AppPublishOptions } from './node/app/publish.js';
 export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
 export { createToken, type NewToken } from './node/auth/create-token.js';
 export type { KickOptions, RevokeOptions, RevokeResult } from './node/auth/revoker.js';
 export { type CreateNodeOptions, createNode } from './node/create-node.js';
-export type { Authenticate, Authorize, ClientIdentity, Middleware, PreparedRequest, Who } from './node/embedding.js';
+export type {
+  AppAction as Action,
+  Authenticate,
+  Authorize,
+  ClientIdentity,
+  Middleware,
+  PreparedRequest,
+  Who,
+} from './node/embedding.js';
 export type { CloseOptions, NodeEvents } from './node/events.js';
 export type { Node } from './node/node.js';
 export type { GapReason, PublishedResult, WireMessage } from './wire/client.js';

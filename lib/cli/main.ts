@@ -235,6 +235,7 @@ program
   .option('--expires <TIME>', 'how long the token is valid: 90s, 15m, 12h', '1h')
   .option('--sub <PATTERN>', 'a channel it may subscribe to, where * matches anything; repeatable', collect, [])
   .option('--pub <PATTERN>', 'a channel it may publish to; repeatable', collect, [])
+  .option('--socket <NAME>', 'a socket it may open; repeatable', collect, [])
   .option('--json', 'print one JSON object')
   .addHelpText(
     'after',

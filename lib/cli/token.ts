@@ -20,6 +20,7 @@ interface TokenOptions {
   readonly sub: readonly string[];
   /** Patterns of channels that it may publish to. */
   readonly pub: readonly string[];
+  readonly socket: readonly string[];
   readonly json?: true;
 }
 
@@ -38,6 +39,7 @@ export async function runToken(options: TokenOptions): Promise<number> {
     secret,
     expires: Math.min(validMs, DEFAULTS.tokenLifetimeMs) / 1_000,
     ...(restricted ? { channels: { sub: options.sub, pub: options.pub } } : {}),
+    ...(options.socket.length > 0 ? { sockets: options.socket } : {}),
     ...(options.tokenAudience ? { audience: options.tokenAudience.split(',')[0]!.trim() } : {}),
     ...(options.tokenIssuer ? { issuer: options.tokenIssuer } : {}),
   });

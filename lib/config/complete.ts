@@ -9,6 +9,7 @@ import type { OptionSpec } from './kinds.js';
 import { Networks } from './networks.js';
 import { nodeUrlOf } from './node-url.js';
 import { DEFAULTS, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
+import { readSockets } from './sockets.js';
 import { readValue } from './values.js';
 
 /**
@@ -98,6 +99,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   checkNetworks(options.trustProxy);
   if (options.tokenJwks !== '') checkKeySet(options);
   readChannelPatterns(options.channels);
+  readSockets(options.sockets);
   checkEvents(options);
   checkTls(options);
   checkAuthUrl(options);

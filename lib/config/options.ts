@@ -111,6 +111,8 @@ export interface NodeOptions {
   readonly console: boolean;
   /** Directory whose files are served to browsers below `/`; '' serves none. */
   readonly assets: string;
+  /** Addresses to which clients may open a byte stream, each as `NAME=HOST:PORT`. */
+  readonly sockets: readonly string[];
   /** What one user, or one IP address, may do on this node; 0 sets no limit. Rates are per second. */
   readonly userConnections: number;
   readonly userConnectRate: number;
@@ -381,6 +383,14 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     default: true,
     group: 'operation',
     help: 'serve the web console at /console',
+  }),
+  option('sockets', {
+    name: 'socket',
+    placeholder: 'NAME=HOST:PORT',
+    kind: { type: 'list', itemsMax: 64 },
+    default: [],
+    group: 'operation',
+    help: 'clients may open a byte stream to this address, such as a message broker, at /v1/socket/NAME; repeatable',
   }),
   option('assets', {
     name: 'assets',

@@ -36,7 +36,10 @@ export type Authenticate = (
 // biome-ignore lint/suspicious/noExplicitAny: every framework has its own kind of request
 export type Middleware = (request: any, response: any, next: (error?: unknown) => void) => unknown;
 
-export type Authorize = (who: Who, action: Action, channel: string) => boolean | Promise<boolean>;
+/** With `socket`, the third argument of `authorize` is the name of a socket. */
+export type AppAction = Action | 'socket';
+
+export type Authorize = (who: Who, action: AppAction, channel: string) => boolean | Promise<boolean>;
 
 export interface Embedding {
   /** The app's own server. The node answers below `path` there, and has no port of its own. */

@@ -245,7 +245,10 @@ export class Node extends AppCalls {
     return {
       random: this.#random,
       ...this.#disk!.ports,
-      revocationsChanged: () => this.#accessControl.revoker.onChange(),
+      revocationsChanged: () => {
+        this.#accessControl.revoker.onChange();
+        this.#listeners.sockets?.enforce();
+      },
       sendFrame: (peer, url, bytes) => {
         this.stats.framesOut++;
         this.stats.frameBytesOut += bytes.length;

@@ -14,6 +14,11 @@ export class Stats {
   webSockets = 0;
   streams = 0;
   polls = 0;
+  /** Byte streams to services (`--socket`): how many are open, their bytes from and to clients, and failed connections. */
+  tunnels = 0;
+  tunnelBytesIn = 0;
+  tunnelBytesOut = 0;
+  tunnelFailures = 0;
   clientsAccepted = 0;
   clientsRedirected = 0;
   /** Connections closed because the client read too slowly, or did not answer a ping. */
@@ -40,6 +45,6 @@ export class Stats {
   diskSyncMs = 0;
 
   get connections(): number {
-    return this.webSockets + this.streams + this.polls;
+    return this.webSockets + this.streams + this.polls + this.tunnels;
   }
 }

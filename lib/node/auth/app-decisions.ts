@@ -29,6 +29,12 @@ export class AppDecisions implements Decisions {
     this.#ports = ports;
   }
 
+  /** New decisions about the same client, in which `subscribe` stands for opening the socket of that name. */
+  forSockets(): AppDecisions {
+    const { authorize, warn } = this.#ports;
+    return new AppDecisions(this.#who, { authorize: (who, _, name) => authorize(who, 'socket', name), warn });
+  }
+
   allowedAt(action: Action, channel: string): number | undefined {
     return this.#allowedAt[action].get(channel);
   }

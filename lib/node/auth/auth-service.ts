@@ -8,11 +8,10 @@ import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
 import { FairQueue } from '../../core/session/fair-queue.js';
-import type { Action } from '../../core/session/types.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { ClientIdentity, Embedding, Who } from '../embedding.js';
+import type { AppAction, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';
 
@@ -72,7 +71,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     return identity;
   };
 
-  readonly authorize = async ({ user, info }: Who, action: Action, channel: string): Promise<boolean> => {
+  readonly authorize = async ({ user, info }: Who, action: AppAction, channel: string): Promise<boolean> => {
     const headers = this.#apiKey === '' ? {} : { authorization: `Bearer ${this.#apiKey}` };
     const askedAt = performance.now();
     await this.#waitToAsk(user);

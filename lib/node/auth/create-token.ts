@@ -14,6 +14,8 @@ export interface NewToken {
   readonly expires?: number | string;
   /** Patterns of the channels for reading (`sub`) and for publishing (`pub`), or one list for both. The default is `*`. */
   readonly channels?: readonly string[] | { readonly sub?: readonly string[]; readonly pub?: readonly string[] };
+  /** Names of the sockets that the user may open. The default is none. */
+  readonly sockets?: readonly string[];
   /** Any JSON value that others see in presence. */
   readonly info?: unknown;
   readonly audience?: string;
@@ -24,7 +26,7 @@ const YEAR_MS = 365 * 86_400_000;
 
 /** @throws HalodError `bad-request`, or OptionError for an invalid time */
 export async function createToken(token: NewToken): Promise<string> {
-  const { user, secret, expires = '1h', channels, info, audience, issuer } = token;
+  const { user, secret, expires = '1h', channels, sockets, info, audience, issuer } = token;
   if (checkUser(user) === '') throw new HalodError('bad-request', 'a token needs a user');
   // a secret that is undefined would sign with an empty key
   if (typeof secret !== 'string' || secret === '')
@@ -35,6 +37,7 @@ export async function createToken(token: NewToken): Promise<string> {
   const { SignJWT } = await import('jose');
   const claims = {
     ...(channels === undefined ? {} : { channels }),
+    ...(sockets === undefined ? {} : { sockets }),
     ...(info === undefined ? {} : { info: JSON.parse(infoJson) as unknown }),
     ...(audience === undefined ? {} : { aud: audience }),
     ...(issuer === undefined ? {} : { iss: issuer }),

@@ -77,6 +77,31 @@ export class Origins {
   }
 
   /**
+   * Stricter than `check`, for sockets that neither tokens nor the app guard: the port must match too, and `--origin` counts only
+   * where it names a site. @throws HalodError `forbidden`
+   */
+  checkSameOrigin({ headers }: RequestHead): void {
+    const { origin, host, 'x-forwarded-host': publicHost } = headers;
+    if (origin === undefined || headers['sec-fetch-site'] === 'same-origin') return;
+    const page = origin.length <= LIMITS.urlBytesMax && URL.canParse(origin) ? new URL(origin) : null;
+    if (page !== null) {
+      const isPageAt = (url: string): boolean => URL.canParse(url) && new URL(url).origin === page.origin;
+      const asked = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
+      const isOwn = /^https?:$/.test(page.protocol) && asked.some(isPageAt);
+      if (isOwn || this.#matchesPattern(origin, this.#namedPatterns)) return;
+      if (
+        this.#core()
+          .cluster()
+          .nodes.some(({ url }) => isPageAt(url))
+      )
+        return;
+    }
+    this.#refuse(
+      `pages of ${JSON.stringify(origin)} may not open sockets; use tokens or authorize, or name them in the option origins (--origin)`,
+    );
+  }
+
+  /**
    * Whether the page may read answers to requests with its user's cookies. Not if it is only accepted because all pages are, nor
    * if it hides its origin, because any page can get a proof from elsewhere.
    */

@@ -19,6 +19,8 @@ export interface Principal {
   readonly info: string;
   /** The key of the key set that signed the token; '' if none did. */
   readonly keyId: string;
+  /** Patterns of the sockets that the token allows; absent if there is no token. */
+  readonly sockets?: readonly string[];
 }
 
 export type TokenOptions = Pick<
@@ -209,7 +211,7 @@ function readClaims(
   lifetimeMs: number,
   defaultChannels: readonly string[],
 ): Omit<Principal, 'keyId'> {
-  const { sub, exp, iat, jti } = payload;
+  const { sub, exp, iat, jti, sockets } = payload;
   if (typeof sub !== 'string' || typeof exp !== 'number') throw new HalodError('unauthorized', 'sub or exp is missing');
   if (sub === '') throw new HalodError('unauthorized', 'sub is empty; a token needs a user');
   const now = Date.now();
@@ -235,6 +237,8 @@ function readClaims(
   return {
     user: checkUser(sub),
     info,
+    // an issuer may use a claim of this name for something else, which must not make the token invalid
+    sockets: Array.isArray(sockets) ? sockets.filter((name) => typeof name === 'string') : [],
     grants: { ...readChannels(payload['channels'] ?? defaultChannels), ...times, ...id },
   };
 }

@@ -15,9 +15,9 @@ export interface CallSpec {
   readonly query?: readonly QueryName[];
   /** `channel` in the query is required, and is not a list. */
   readonly hasOneChannel?: true;
-  readonly body?: Schema;
+  readonly body?: CallSpec['answer'];
   /** The HTTP status of success; 200 if absent. */
-  readonly status?: 202;
+  readonly status?: 101 | 202;
   /** The schema of a JSON answer, or the media types of any other. */
   readonly answer: Schema | { readonly media: readonly string[] };
   /** Only served at the admin port, if there is one. */
@@ -41,6 +41,7 @@ export const QUERY = {
   presence: { ...TEXT, description: 'also return who reads the channels; see the protocol' },
   user: { ...TEXT, description: 'the user, if the node does not require a token' },
   token: { ...TEXT, description: 'a JWT, if the Authorization header cannot be set' },
+  node: { ...TEXT, description: 'the id of the node that holds the socket' },
   relay: { ...FLAG, description: 'do not redirect to the owner' },
   age: { ...COUNT, description: 'milliseconds since the client first connected' },
   from: { ...TEXT, description: 'proof that the redirecting node has checked the origin' },
@@ -60,6 +61,7 @@ function list(items: Schema): Schema {
   return { type: 'array', items };
 }
 
+const PACKET = { media: ['application/octet-stream'] } as const;
 const END: Schema = { anyOf: [FLAG, { type: 'string', enum: ['error'] }] };
 const MESSAGE = object({
   id: TEXT,
@@ -279,6 +281,22 @@ const CALLS_BY_PATH = {
     body: object({ user: TEXT }),
     answer: REVOKED,
     operator: true,
+  },
+  socket: {
+    method: 'GET',
+    path: '/v1/socket/{name}',
+    summary: 'open a WebSocket that carries a byte stream to the address that --socket gives this name',
+    query: ['node'],
+    status: 101,
+    answer: { media: [] },
+  },
+  socketPacket: {
+    method: 'POST',
+    path: '/v1/socket/{name}',
+    summary: 'send a packet of a resumable byte stream, and get one back',
+    query: ['node'],
+    body: PACKET,
+    answer: PACKET,
   },
   openapi: {
     method: 'GET',

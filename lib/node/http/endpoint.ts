@@ -4,7 +4,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { WebSocketServer } from 'ws';
+import { type ServerOptions, WebSocketServer } from 'ws';
 import { SUBPROTOCOLS, type Subprotocol } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH, PEER_SUBPROTOCOL } from '../../wire/handshake.js';
@@ -12,6 +12,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { PeerLinks } from '../links/peer-links.js';
 import { addressOf } from '../links/unproven-links.js';
 import type { NodeContext } from '../node-context.js';
+import type { SocketGateway } from '../sockets/gateway.js';
 import { ClientSocket } from '../transports/client-socket.js';
 import type { UpgradeRequest } from '../transports/upgrade-request.js';
 import { WebSocketConnection } from '../transports/websocket.js';
@@ -19,7 +20,7 @@ import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals
 import { LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
-import { connectionLimitError, endWithTimeout, rawError } from './respond.js';
+import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
 import { Router, type Scope } from './router.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
@@ -27,6 +28,7 @@ import { checkNotDraining, checkServing } from './subscribe.js';
 const FRAGMENTS_MAX = 256;
 const CHUNKS_MAX = 4_096;
 const CLOSE_TIMEOUT_MS = 5_000;
+const SOCKET_PATH = '/v1/socket/';
 /** Monitoring must get an answer even without room for more clients. */
 const MONITORING_PATHS = /^\/(?:livez|readyz|metrics)\b/;
 
@@ -44,6 +46,7 @@ interface EndpointParts {
   readonly context: NodeContext;
   readonly links: Pick<PeerLinks, 'accept'>;
   readonly router: Router;
+  readonly sockets: SocketGateway | null;
 }
 
 export class HttpEndpoint {
@@ -60,33 +63,27 @@ export class HttpEndpoint {
 
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
-    const commonOptions = {
-      noServer: true,
-      clientTracking: false,
-      perMessageDeflate: false,
-      maxFragments: FRAGMENTS_MAX,
-      maxBufferedChunks: CHUNKS_MAX,
-      closeTimeout: CLOSE_TIMEOUT_MS,
-    } as const;
-    this.#clientSockets = new WebSocketServer({
-      ...commonOptions,
+    this.#clientSockets = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
       WebSocket: ClientSocket,
       autoPong: false,
       handleProtocols: (offered) => chooseSubprotocol(offered) ?? false,
     });
-    this.#peerSockets = new WebSocketServer({
-      ...commonOptions,
+    this.#peerSockets = createWebSocketServer({
       // raised once the link is up
       maxPayload: NEW_LINK_PAYLOAD_MAX,
       handleProtocols: (offered) => (offered.has(PEER_SUBPROTOCOL) ? PEER_SUBPROTOCOL : false),
     });
-    for (const server of [this.#clientSockets, this.#peerSockets]) server.on('wsClientError', onBadHandshake);
   }
 
   /** @throws Error if files that are to be served cannot be read */
-  async prepare(context: NodeContext, links: Pick<PeerLinks, 'accept'>, scope: Scope = 'all'): Promise<void> {
-    this.#parts = { context, links, router: new Router(context, scope) };
+  async prepare(
+    context: NodeContext,
+    links: Pick<PeerLinks, 'accept'>,
+    scope: Scope = 'all',
+    sockets: SocketGateway | null = null,
+  ): Promise<void> {
+    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets) };
     await this.#parts.router.files.check();
   }
 
@@ -124,15 +121,19 @@ export class HttpEndpoint {
     try {
       this.#upgrade(request, socket, head);
     } catch (error) {
-      const { stats, boundary } = this.#parts!.context;
-      stats.httpErrors++;
-      endWithTimeout(socket, rawError(boundary.handleError(error)));
-      this.#ports.onRefused(request.socket);
+      this.#refuse(request, socket, error);
     }
   }
 
+  #refuse(request: IncomingMessage, socket: Duplex, error: unknown): void {
+    const { stats, boundary } = this.#parts!.context;
+    stats.httpErrors++;
+    endWithTimeout(socket, rawError(boundary.handleError(error)));
+    this.#ports.onRefused(request.socket);
+  }
+
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
-    const { context, links } = this.#parts!;
+    const { context, links, sockets } = this.#parts!;
     const isAdmitted = this.#ports.admits(request.socket);
     const target = readTarget(request.url ?? '/');
     if (target.path === PEER_PATH) {
@@ -146,9 +147,15 @@ export class HttpEndpoint {
       });
       return;
     }
-    if (target.path !== '/v1/ws') throw new HalodError('not-found', 'WebSockets are at /v1/ws');
+    const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
+    if (target.path !== '/v1/ws' && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
     if (!isAdmitted) throw connectionLimitError();
     context.origins.check(request);
+    if (name !== null) {
+      if (sockets === null) throw noSuchSocket(name);
+      const upgraded = sockets.onUpgrade({ request, name, query: target.query }, socket, head);
+      return void upgraded.catch((error: unknown) => this.#refuse(request, socket, error));
+    }
     checkServing(context);
     checkNotDraining(context);
     const upgrade = readUpgradeRequest(request, target, context);
@@ -163,6 +170,18 @@ export class HttpEndpoint {
     // `handleUpgrade` has already called back, unless it refused the handshake
     if (!isOpen) allowance.release();
   }
+}
+
+export function createWebSocketServer(options: ServerOptions): WebSocketServer {
+  const commonOptions = {
+    noServer: true,
+    clientTracking: false,
+    perMessageDeflate: false,
+    maxFragments: FRAGMENTS_MAX,
+    maxBufferedChunks: CHUNKS_MAX,
+    closeTimeout: CLOSE_TIMEOUT_MS,
+  };
+  return new WebSocketServer({ ...commonOptions, ...options }).on('wsClientError', onBadHandshake);
 }
 
 /** @throws HalodError */

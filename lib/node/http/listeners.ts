@@ -3,13 +3,16 @@
  * operators are then only served there.
  */
 import type { Duplex } from 'node:stream';
+import type { ConnectionOptions } from 'node:tls';
 import { type NodeOptions, OptionError } from '../../config/options.js';
 import { checkSameMachine, DEFAULT_PATH, type Embedding } from '../embedding.js';
 import type { PeerLinks } from '../links/peer-links.js';
 import { isWildcard } from '../listen-url.js';
 import type { NodeContext } from '../node-context.js';
+import type { SocketGateway } from '../sockets/gateway.js';
 import type { Stats } from '../stats.js';
 import { Certificate } from '../tls/certificate.js';
+import { createWebSocketServer } from './endpoint.js';
 import { HttpListener, REQUEST_TIMEOUTS } from './http-listener.js';
 import { ServerMount } from './server-mount.js';
 
@@ -20,6 +23,7 @@ export class Listeners {
   readonly #public: HttpListener | ServerMount;
   readonly #admin: HttpListener | null;
   #adminUrl = '';
+  #sockets: SocketGateway | null = null;
 
   /** `warn` logs a warning for operators. */
   constructor(options: NodeOptions, embedding: Embedding, stats: Stats, warn: (text: string) => void) {
@@ -41,6 +45,11 @@ export class Listeners {
     return this.#adminUrl;
   }
 
+  /** Null without `--socket`. */
+  get sockets(): SocketGateway | null {
+    return this.#sockets;
+  }
+
   /** Resolves with the URL for clients and other nodes. Rejects if a port is taken. */
   async listen(): Promise<string> {
     const { host, port, advertise, adminHost, adminPort, tlsCert } = this.#options;
@@ -60,7 +69,12 @@ export class Listeners {
     }
     if (isWildcard(new URL(context.url).hostname))
       this.#warn(`no other machine can connect to ${context.url}; set --advertise to an address of this machine`);
-    await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public');
+    if (this.#options.sockets.length > 0) {
+      const { SocketGateway } = await import('../sockets/gateway.js');
+      const tls = (): ConnectionOptions => this.certificate.clientOptions;
+      this.#sockets = new SocketGateway(context, { createServer: createWebSocketServer, tls, warn: this.#warn });
+    }
+    await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);
     await this.#admin?.endpoint.prepare(context, links, 'all');
   }
 
@@ -82,6 +96,7 @@ export class Listeners {
   /** Accepts no more connections. Resolves when the requests that have arrived are answered. */
   async finishRequests(): Promise<void> {
     this.closeAfterAnswers();
+    this.#sockets?.stop();
     // first read the requests that have just arrived, because connections that look idle are closed with the port
     await new Promise((resolve) => setImmediate(resolve));
     await Promise.all(this.#all.map((listener) => listener.stopAccepting()));
@@ -90,6 +105,7 @@ export class Listeners {
 
   async close(): Promise<void> {
     this.certificate.close();
+    this.#sockets?.stop();
     await Promise.all([this.#public.close(), this.#admin?.close()]);
   }
 

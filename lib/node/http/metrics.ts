@@ -33,6 +33,9 @@ const COUNTERS: readonly (readonly [name: string, help: string, from: CounterNam
     ['halod_peer_frames_total', 'Frames exchanged with other nodes', 'framesOut', { direction: 'out' }],
     ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesIn', { direction: 'in' }],
     ['halod_peer_bytes_total', 'Bytes of frames exchanged with other nodes', 'frameBytesOut', { direction: 'out' }],
+    ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesIn', { direction: 'in' }],
+    ['halod_service_bytes_total', 'Bytes that sockets carried', 'tunnelBytesOut', { direction: 'out' }],
+    ['halod_service_failures_total', 'Connections to the services of sockets that failed or broke', 'tunnelFailures'],
     ['halod_disk_written_bytes_total', 'Bytes of history written to disk', 'diskWritten'],
   ];
 
@@ -134,6 +137,7 @@ export class Metrics {
       connections.set({ transport: 'websocket' }, stats.webSockets);
       connections.set({ transport: 'stream' }, stats.streams);
       connections.set({ transport: 'poll' }, stats.polls);
+      connections.set({ transport: 'socket' }, stats.tunnels);
       const cluster = core.cluster();
       slots.set(cluster.nodes.find((node) => node.id === core.id)?.slots ?? 0);
       members.reset();

@@ -20,6 +20,11 @@ export function openApiOf(url: string): Schema {
   };
 }
 
+function contentOf(spec: CallSpec['answer']): unknown {
+  if (!('media' in spec)) return { 'application/json': { schema: spec } };
+  return Object.fromEntries((spec['media'] as string[]).map((media) => [media, { schema: { type: 'string' } }]));
+}
+
 function operationOf(operationId: string, spec: CallSpec): unknown {
   const { path, summary, query = [], hasOneChannel, body, status, answer } = spec;
   const inPath = Array.from(path.matchAll(/\{(\w+)\}/g), ([, name]) => ({
@@ -34,20 +39,14 @@ function operationOf(operationId: string, spec: CallSpec): unknown {
       ? { name, in: 'query', required: true, schema: { type: 'string' } }
       : { name, in: 'query', schema: QUERY[name] },
   );
-  const content =
-    'media' in answer
-      ? Object.fromEntries((answer['media'] as string[]).map((media) => [media, { schema: { type: 'string' } }]))
-      : { 'application/json': { schema: answer } };
   const refusal = { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } };
   return {
     operationId,
     summary: summary,
     parameters: [...inPath, ...inQuery],
-    ...(body === undefined
-      ? {}
-      : { requestBody: { required: true, content: { 'application/json': { schema: body } } } }),
+    ...(body === undefined ? {} : { requestBody: { required: true, content: contentOf(body) } }),
     responses: {
-      [status ?? 200]: { description: summary, content },
+      [status ?? 200]: { description: summary, content: contentOf(answer) },
       default: { description: 'the call was refused', content: refusal },
     },
   };

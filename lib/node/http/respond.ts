@@ -6,6 +6,7 @@ import { refuseWithEvent } from './event-source.js';
 
 const STATUS_TEXT: Readonly<Record<number, string>> = {
   400: 'Bad Request',
+  401: 'Unauthorized',
   403: 'Forbidden',
   404: 'Not Found',
   429: 'Too Many Requests',
@@ -40,6 +41,11 @@ export function errorJson(error: HalodError): string {
 /** The error for a client when only the reserved file descriptors are left. */
 export function connectionLimitError(): HalodError {
   return new HalodError('too-many', 'this node has reached its limit of connections');
+}
+
+export function noSuchSocket(name: string): HalodError {
+  const shown = JSON.stringify(name.slice(0, 64));
+  return new HalodError('not-found', `this node has no socket ${shown}; add it with --socket NAME=HOST:PORT`);
 }
 
 /** How long the last bytes may take to arrive before the connection is destroyed. */

@@ -14,6 +14,7 @@ import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence } from '../core-queries.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
+import type { SocketGateway } from '../sockets/gateway.js';
 import { PendingAnswers } from '../transports/backlog.js';
 import { jsonOf } from '../transports/frames.js';
 import { sendBackup } from './backup.js';
@@ -35,7 +36,7 @@ import {
   type Target,
   wholeNumber,
 } from './request.js';
-import { allowOrigin, connectionLimitError, sendError, sendJson, sendPreflight } from './respond.js';
+import { allowOrigin, connectionLimitError, noSuchSocket, sendError, sendJson, sendPreflight } from './respond.js';
 import { disconnect, kick, type RevocationCall, refresh, revoke } from './revocation-calls.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
 import { parseSubscriptions } from './subscriptions.js';
@@ -72,7 +73,7 @@ export class Router {
   /** By the path up to its first parameter, such as `/v1/history/`, then by method. */
   readonly #routes = new Map<string, Map<string, Route>>();
 
-  constructor(context: NodeContext, scope: Scope) {
+  constructor(context: NodeContext, scope: Scope, sockets: SocketGateway | null) {
     this.#context = context;
     this.#scope = scope;
     this.#metrics = new Metrics(context);
@@ -101,6 +102,13 @@ export class Router {
       kick: (call) => this.#revoke(call, kick),
       revoke: (call) => this.#revoke(call, revoke),
       refresh: (call) => this.#revoke(call, refresh),
+      socket: ({ target }) => {
+        throw new HalodError('bad-request', `${target.path.slice(0, 200)} is for WebSockets`);
+      },
+      socketPacket: ({ request, response, target, rest }) => {
+        if (sockets === null) throw noSuchSocket(rest!);
+        return sockets.onRequest({ request, name: rest!, query: target.query }, response);
+      },
       openapi: ({ response }) => sendJson(response, 200, JSON.stringify(openApiOf(context.url))),
       live: ({ response }) => sendJson(response, 200, '{"live":true}'),
       ready: (call) => this.#ready(call),

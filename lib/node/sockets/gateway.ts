@@ -1,0 +1,239 @@
+/**
+ * `/v1/socket/NAME`: opens byte streams to the addresses in the option `sockets`, and leads a client that resumes one to the node
+ * that holds it. This folder is only loaded if that option is set.
+ */
+import { once } from 'node:events';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { connect, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { ConnectionOptions } from 'node:tls';
+import type { ServerOptions, WebSocketServer } from 'ws';
+import { readSockets, type ServiceAddress } from '../../config/sockets.js';
+import { isLive, type Member } from '../../core/membership/types.js';
+import { plainError } from '../../wire/error-meanings.js';
+import { HalodError } from '../../wire/errors.js';
+import type { NodeId } from '../../wire/ids.js';
+import { LIMITS } from '../../wire/limits.js';
+import {
+  type PacketHead,
+  SERVICE_FAILED,
+  SOCKET_LOST,
+  SOCKET_SUBPROTOCOL,
+  type SocketClose,
+} from '../../wire/socket-stream.js';
+import type { Credentials } from '../auth/authenticator.js';
+import { announcedBytes, credentialsFrom } from '../http/request.js';
+import { connectionLimitError, noSuchSocket } from '../http/respond.js';
+import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
+import type { NodeContext } from '../node-context.js';
+import { ClientSocket } from '../transports/client-socket.js';
+import { exchange, type FindTunnel, PACKET_BYTES_MAX, readPacketBody, WebSocketCarrier } from './carriers.js';
+import { FORWARDED, Forwarder } from './forwarder.js';
+import { PlainTunnel } from './plain-tunnel.js';
+import { ResumableTunnel } from './resumable-tunnel.js';
+import { SocketRights } from './rights.js';
+import { closeFor, LINGER_MS, NODE_LEAVES, type Tunnel, type TunnelParts } from './tunnel.js';
+
+const CONNECT_TIMEOUT_MS = 5_000;
+/** After this silence the system probes the service, whose machine may have vanished. */
+const KEEP_ALIVE_MS = 30_000;
+
+export interface GatewayPorts {
+  /** Creates a server with the limits and the error answers of the node's other WebSockets. */
+  createServer(options: ServerOptions): WebSocketServer;
+  tls(): ConnectionOptions;
+  /** Logs a warning for operators. */
+  warn(text: string): void;
+}
+
+/** A request or an upgrade at `/v1/socket/NAME`. */
+export interface SocketCall {
+  readonly request: IncomingMessage;
+  readonly name: string;
+  readonly query: URLSearchParams;
+}
+
+class ServiceUnreachable extends HalodError {}
+
+export class SocketGateway {
+  readonly #context: NodeContext;
+  readonly #ports: GatewayPorts;
+  readonly #services: ReadonlyMap<string, ServiceAddress>;
+  readonly #forwarder: Forwarder;
+  readonly #plainServer: WebSocketServer;
+  readonly #packetServer: WebSocketServer;
+  readonly #tunnels = new Set<Tunnel>();
+  readonly #resumable = new Map<string, ResumableTunnel>();
+  readonly #descriptorsMax = connectionLimits(descriptorLimit()).clients;
+  #serviceConnections = 0;
+  #isStopped = false;
+
+  constructor(context: NodeContext, ports: GatewayPorts) {
+    this.#context = context;
+    this.#ports = ports;
+    this.#services = readSockets(context.options.sockets);
+    this.#forwarder = new Forwarder(context, ports.tls);
+    const options = { WebSocket: ClientSocket, autoPong: false };
+    // ws accepts the first subprotocol that the client offers; what it means is between the client and the service
+    const plain = { ...options, maxPayload: LIMITS.clientFrameBytesMax, closeTimeout: LINGER_MS };
+    this.#plainServer = ports.createServer(plain);
+    this.#packetServer = ports.createServer({ ...options, maxPayload: PACKET_BYTES_MAX });
+  }
+
+  /** Rejects with a HalodError if the upgrade must be refused. */
+  async onUpgrade(call: SocketCall, socket: Duplex, head: Buffer): Promise<void> {
+    const { request, name, query } = call;
+    if (request.headers['sec-websocket-protocol'] !== SOCKET_SUBPROTOCOL) {
+      const parts = await this.#open(call, credentialsFrom(request, query));
+      const ws = upgrade(this.#plainServer, request, socket, head);
+      if (ws !== null) return void new PlainTunnel(parts, ws);
+      parts.service.destroy();
+      return parts.allowance.release();
+    }
+    const holder = this.#otherHolder(call);
+    // a connection that replaces another is not a new one
+    const allowance = this.#context.quotas.connect(request, 'poll');
+    if (socket.destroyed) return allowance.release();
+    socket.once('close', () => allowance.release());
+    if (holder !== null) return this.#forwarder.splice(holder, name, request, socket, head);
+    const ws = upgrade(this.#packetServer, request, socket, head);
+    if (ws !== null) new WebSocketCarrier(ws, allowance, this.#finderFor(call), this.#context);
+  }
+
+  /** Answers a packet with a packet. @throws HalodError */
+  async onRequest(call: SocketCall, response: ServerResponse): Promise<void> {
+    const { request, name } = call;
+    const { quotas } = this.#context;
+    await quotas.waitForTurn(request);
+    quotas.chargeAddress(request, announcedBytes(request));
+    const body = await readPacketBody(request);
+    const holder = this.#otherHolder(call);
+    const packet = await (holder === null
+      ? exchange(body, response, this.#finderFor(call))
+      : this.#forwarder.exchange(holder, name, body, signalOf(response)));
+    if (response.headersSent) return;
+    response.writeHead(200, {
+      'content-type': 'application/octet-stream',
+      'content-length': packet.length,
+      'cache-control': 'no-store',
+      'x-content-type-options': 'nosniff',
+    });
+    response.end(packet);
+  }
+
+  /** Closes the sockets that a new revocation forbids. It only reads from the core, so the core may call it. */
+  enforce(): void {
+    for (const tunnel of this.#tunnels) tunnel.enforce();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const tunnel of this.#tunnels) tunnel.close(NODE_LEAVES);
+    this.#forwarder.stop();
+  }
+
+  /** The live node, other than this one, that holds the socket; null if this node can answer. @throws HalodError */
+  #otherHolder({ request, name, query }: SocketCall): Member | null {
+    const { core } = this.#context;
+    const id = query.get('node');
+    if (id === null || id === core.id) return null;
+    if (request.headers[FORWARDED] !== undefined) throw new HalodError('moved', 'another node holds this socket');
+    this.#addressOf(name);
+    if (this.#isStopped) throw plainError('draining');
+    // a node that is starting may not know the holder yet
+    if (core.state === 'starting') throw plainError('starting');
+    const member = core.membership.get(id as NodeId);
+    return member !== undefined && isLive(member) ? member : null;
+  }
+
+  #finderFor(call: SocketCall): FindTunnel {
+    return async ({ head }) => {
+      if (head.key === undefined) return this.#openResumable(call, head);
+      const holder = this.#context.core.membership.get(call.query.get('node') as NodeId);
+      const lost: SocketClose = [SOCKET_LOST, 'the node that held this socket has died, or no longer has it'];
+      return this.#resumable.get(head.key) ?? (holder?.state === 'left' ? NODE_LEAVES : lost);
+    };
+  }
+
+  async #openResumable(call: SocketCall, { token }: PacketHead): Promise<ResumableTunnel | SocketClose> {
+    try {
+      const credentials = { ...credentialsFrom(call.request, call.query), ...(token && { token }) };
+      return new ResumableTunnel(await this.#open(call, credentials), this.#resumable);
+    } catch (error) {
+      if (error instanceof ServiceUnreachable) return [SERVICE_FAILED, error.message];
+      return closeFor(this.#context.boundary.handleError(error));
+    }
+  }
+
+  /** Connects to the service, once the client is known to be allowed. @throws HalodError */
+  async #open({ request, name }: SocketCall, credentials: Credentials): Promise<TunnelParts> {
+    const context = this.#context;
+    this.#checkServing();
+    const address = this.#addressOf(name);
+    const allowance = context.quotas.connect(request, 'connection');
+    let service: Socket | undefined;
+    try {
+      const rights = await SocketRights.obtain(name, credentials, request, context);
+      allowance.admit(rights.access, 'connection');
+      service = await this.#connect(name, address);
+      // both may have changed meanwhile
+      this.#checkServing();
+      rights.check();
+      return { service, rights, allowance, context, tunnels: this.#tunnels };
+    } catch (error) {
+      service?.destroy();
+      allowance.release();
+      throw error;
+    }
+  }
+
+  async #connect(name: string, { host, port }: ServiceAddress): Promise<Socket> {
+    const { stats } = this.#context;
+    if (stats.sockets + this.#serviceConnections >= this.#descriptorsMax) throw connectionLimitError();
+    const service = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS });
+    this.#serviceConnections++;
+    service.once('close', () => this.#serviceConnections--);
+    const timer = setTimeout(() => service.destroy(new Error('it does not answer')), CONNECT_TIMEOUT_MS);
+    try {
+      await once(service, 'connect');
+      return service;
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      stats.tunnelFailures++;
+      // only the operator may learn the address
+      this.#ports.warn(`--socket ${name}: cannot connect to ${host} port ${port}: ${code ?? message}`);
+      throw new ServiceUnreachable('unavailable', `the service behind the socket ${name} cannot be reached`);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** @throws HalodError `not-found` */
+  #addressOf(name: string): ServiceAddress {
+    const address = this.#services.get(name);
+    if (address === undefined) throw noSuchSocket(name);
+    return address;
+  }
+
+  /** A socket cannot move, so a node that is about to leave opens none. @throws HalodError */
+  #checkServing(): void {
+    const { state } = this.#context.core;
+    if (state !== 'serving' || this.#isStopped) throw plainError(state === 'starting' ? 'starting' : 'draining');
+  }
+}
+
+/** Null if the client has gone, or if its handshake was invalid and has been refused. */
+function upgrade(server: WebSocketServer, request: IncomingMessage, socket: Duplex, head: Buffer): ClientSocket | null {
+  let upgraded: ClientSocket | null = null;
+  server.handleUpgrade(request, socket, head, (ws) => {
+    upgraded = ws as ClientSocket;
+  });
+  return upgraded;
+}
+
+/** It is aborted if the client disconnects before it has the answer. */
+function signalOf(response: ServerResponse): AbortSignal {
+  const abort = new AbortController();
+  response.once('close', () => response.writableEnded || abort.abort());
+  return abort.signal;
+}

@@ -1,0 +1,130 @@
+/** The WebSocket of a socket's client. It is pinged, and is not read while its quotas are in debt or its receiver is full. */
+import { CLOSE } from '../../wire/errors.js';
+import { type SocketClose, WINDOW_BYTES } from '../../wire/socket-stream.js';
+import type { Pausable } from '../limits/quota.js';
+import type { Allowance } from '../limits/quotas.js';
+import type { NodeContext } from '../node-context.js';
+import type { ClientSocket, FrameReceiver } from '../transports/client-socket.js';
+import { closeReason } from '../transports/frames.js';
+import type { Pingable } from '../transports/pinger.js';
+import { unreadInputBytes } from '../transports/ws-internals.js';
+import { closeFor, NODE_LEAVES } from './tunnel.js';
+
+export interface MessageReceiver {
+  readonly allowance: Allowance;
+  readonly user: string;
+  /** While it is true, nothing is read. Call `resume` afterwards. */
+  readonly isFull: boolean;
+  /** @throws HalodError, which closes the socket */
+  onMessage(data: Buffer): void;
+  /** Called at each ping, to count the memory that the connection takes. */
+  onPing?(): void;
+  close(why: SocketClose): void;
+  onDisconnected(): void;
+}
+
+export class MeteredSocket implements FrameReceiver, Pingable, Pausable {
+  alive = true;
+  pingBucket = 0;
+  readonly #ws: ClientSocket;
+  readonly #receiver: MessageReceiver;
+  readonly #context: NodeContext;
+  #isClosed = false;
+
+  constructor(ws: ClientSocket, receiver: MessageReceiver, context: NodeContext) {
+    this.#ws = ws;
+    this.#receiver = receiver;
+    this.#context = context;
+    ws.connection = this;
+    context.pinger.add(this);
+  }
+
+  get unsentBytes(): number {
+    return this.#ws.bufferedAmount;
+  }
+
+  get unreadBytes(): number {
+    return unreadInputBytes(this.#ws);
+  }
+
+  send(data: Uint8Array, onSent?: () => void): void {
+    if (!this.#isClosed) this.#ws.send(data, onSent);
+  }
+
+  /** Closes the connection after everything that was sent before. */
+  close([code, reason]: SocketClose = [CLOSE.normal, '']): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#ws.close(code, closeReason(reason));
+    // otherwise the client's close frame would not be read
+    if (this.#ws.isPaused) this.#ws.resume();
+  }
+
+  terminate(): void {
+    this.#isClosed = true;
+    this.#ws.terminate();
+  }
+
+  receive(data: Buffer): boolean {
+    this.alive = true;
+    const receiver = this.#receiver;
+    if (this.#context.wasStalled()) return true;
+    if (receiver.allowance.pauseIfMustWait(this, receiver.user)) return false;
+    try {
+      if (!this.#isClosed) receiver.onMessage(data);
+    } catch (error) {
+      this.#context.stats.badFrames++;
+      receiver.close(closeFor(this.#context.boundary.handleError(error)));
+    }
+    receiver.allowance.spend(this, 1, data.length);
+    if (!this.#isClosed && receiver.isFull) this.pause();
+    return true;
+  }
+
+  pause(): void {
+    this.#ws.pause();
+  }
+
+  resume(): void {
+    const receiver = this.#receiver;
+    if (!this.#ws.isPaused || (!this.#isClosed && receiver.isFull)) return;
+    this.alive = true;
+    if (!receiver.allowance.spend(this, 0, 0)) this.#ws.resume();
+  }
+
+  onPing(data: Buffer): void {
+    if (this.#isClosed || this.#ws.isPaused) return;
+    // a client that does not read must not be able to fill the memory with pongs
+    if (this.unsentBytes < WINDOW_BYTES) this.#ws.pong(data);
+    this.#receiver.allowance.spend(this, 1, data.length);
+  }
+
+  onProtocolError(): void {
+    this.#context.stats.badFrames++;
+  }
+
+  onEnd(): void {
+    this.#isClosed = true;
+    this.#context.pinger.delete(this);
+    this.#context.quotas.turnBudget.delete(this);
+    this.#receiver.onDisconnected();
+  }
+
+  ping(): void {
+    // a connection that is not read cannot deliver the answer, and a closed one has a timeout of its own
+    if (this.#isClosed || this.#ws.isPaused) this.alive = true;
+    if (this.#isClosed) return;
+    this.#ws.ping();
+    this.#receiver.onPing?.();
+  }
+
+  onPingTimeout(): void {
+    if (this.#ws.isPaused) return;
+    this.#context.stats.closedSilent++;
+    this.terminate();
+  }
+
+  shutDown(): void {
+    this.#receiver.close(NODE_LEAVES);
+  }
+}

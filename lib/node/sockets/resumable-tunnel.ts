@@ -1,0 +1,215 @@
+/** A socket of halod's own client. It outlives the client's connections, which carry its bytes in packets. */
+import { randomBytes } from 'node:crypto';
+import { CLOSE, HalodError } from '../../wire/errors.js';
+import {
+  encodePacket,
+  RESUME_MS,
+  SOCKET_LOST,
+  type SocketClose,
+  type SocketPacket,
+  StreamEnd,
+  WINDOW_BYTES,
+} from '../../wire/socket-stream.js';
+import { Tunnel, type TunnelParts } from './tunnel.js';
+
+/** Longer than a client tries, because the node may notice a break before the client does. */
+const KEEP_MS = RESUME_MS + 15_000;
+/** A client has one poll and one other request, and may have abandoned earlier ones. */
+const WAITING_REQUESTS_MAX = 8;
+
+/** The way to the client at the moment: a WebSocket, or a poll. */
+export interface PacketCarrier {
+  /** A poll carries one packet, and is not used up for a mere acknowledgement. */
+  readonly isPoll: boolean;
+  send(packet: Uint8Array): void;
+  /** The tunnel sends no more on it. */
+  dismiss(): void;
+}
+
+type State =
+  | { readonly at: 'open' }
+  /** The service has ended, and the client has not confirmed yet that it has all bytes. */
+  | { readonly at: 'ending'; readonly why: SocketClose }
+  /** The tunnel is kept for a while, so that a client that comes back learns the reason. */
+  | { readonly at: 'closed'; readonly why: SocketClose };
+
+/** The packet that closes a socket, whatever the client has received. */
+export function closingPacket(close: SocketClose, received = 0): Uint8Array {
+  return encodePacket({ at: 0, received, limit: 0, close });
+}
+
+export class ResumableTunnel extends Tunnel {
+  /** Knowing it is the right to resume the socket. */
+  readonly key = randomBytes(18).toString('base64url');
+  readonly #timer: NodeJS.Timeout;
+  #stream = new StreamEnd();
+  #state: State = { at: 'open' };
+  #carrier: PacketCarrier | null = null;
+  /** What the client is known to have: the `limit` of the last packet, and the key. */
+  #announcedLimit = 0;
+  #clientHasKey = false;
+  #owesAnswer = false;
+  #isFlushDue = false;
+  #token: 'valid' | 'expired' | 'checking' = 'valid';
+  #waitingRequests = 0;
+  #receivedAtClose = 0;
+
+  /** `byKey`: the sockets that clients can resume. The tunnel adds and removes itself. */
+  constructor(parts: TunnelParts, byKey: Map<string, ResumableTunnel>) {
+    super(parts);
+    byKey.set(this.key, this);
+    this.#timer = setTimeout(() => {
+      if (this.#carrier !== null) return;
+      if (this.#state.at !== 'closed') this.context.stats.closedSilent++;
+      this.close([SOCKET_LOST, 'the client did not come back in time']);
+      byKey.delete(this.key);
+    }, KEEP_MS).unref();
+  }
+
+  get waitingBytes(): number {
+    return this.#stream.pending + this.service.writableLength;
+  }
+
+  /** From now on packets go to `carrier`, beginning after the bytes that the client has acknowledged. */
+  attach(carrier: PacketCarrier): void {
+    this.#carrier?.dismiss();
+    this.#carrier = carrier;
+    this.#stream.rewind();
+    this.#answerSoon(!carrier.isPoll);
+  }
+
+  detach(carrier: PacketCarrier): void {
+    if (this.#carrier !== carrier) return;
+    this.#carrier = null;
+    this.#timer.refresh();
+  }
+
+  /** Charges a request over HTTP, and resolves once the quotas are out of debt. @throws HalodError `too-many` */
+  async charge(bytes: number): Promise<void> {
+    if (this.#waitingRequests >= WAITING_REQUESTS_MAX)
+      throw new HalodError('too-many', 'too many requests wait for this socket');
+    this.#waitingRequests++;
+    await new Promise<void>((resume) => {
+      if (!this.allowance.spend({ pause() {}, resume }, 1, bytes)) resume();
+    });
+    this.#waitingRequests--;
+  }
+
+  /** @throws HalodError `bad-request` */
+  receive(packet: SocketPacket): void {
+    if (this.#state.at === 'closed') return;
+    const { head, data } = packet;
+    this.#timer.refresh();
+    this.#clientHasKey ||= head.key !== undefined;
+    if (!this.#stream.fits(packet)) throw new HalodError('bad-request', 'the packet skips bytes of the stream');
+    if (data.length > 0 && head.at + data.length > this.#limit)
+      throw new HalodError('bad-request', 'the packet exceeds the limit that the node has announced');
+    this.writeToService(this.#stream.accept(packet));
+    if (this.#stream.pending < WINDOW_BYTES) this.service.resume();
+    if (head.token !== undefined && this.#token === 'expired') void this.#renew(head.token);
+    if (head.end && this.#stream.hasAllOf(packet)) this.service.end();
+    if (head.close && this.#stream.hasAllOf(packet)) this.close([CLOSE.normal, 'the client has closed the socket']);
+    this.#answerSoon(this.#carrier?.isPoll === false);
+  }
+
+  /** The next packet for the client. The answer to a request that is not a poll has no bytes, because it could overtake one. */
+  nextPacket(bytesMax?: number): Uint8Array {
+    const state = this.#state;
+    if (state.at === 'closed') return closingPacket(state.why, this.#receivedAtClose);
+    const stream = this.#stream;
+    const [at, data] = stream.take(bytesMax);
+    this.#announcedLimit = this.#limit;
+    const head = {
+      at,
+      received: stream.received,
+      limit: this.#announcedLimit,
+      ...(!this.#clientHasKey && { key: this.key, node: this.context.core.id }),
+      ...(this.#token === 'expired' && { expired: true }),
+      ...(state.at === 'ending' && stream.hasSentAll && { close: state.why }),
+    };
+    return encodePacket(head, data);
+  }
+
+  close(why: SocketClose): void {
+    if (this.#state.at === 'closed') return;
+    this.#state = { at: 'closed', why };
+    this.#receivedAtClose = this.#stream.received;
+    this.#stream = new StreamEnd();
+    this.release();
+    this.#flush();
+  }
+
+  override onTokenExpiry(isWarning: boolean): void {
+    super.onTokenExpiry(isWarning);
+    this.#token = 'expired';
+    this.#answerSoon(true);
+  }
+
+  protected onServiceData(data: Buffer): void {
+    this.#stream.write(data);
+    if (this.#stream.pending >= WINDOW_BYTES) this.service.pause();
+    this.#answerSoon(false);
+  }
+
+  protected onServiceEnd(why: SocketClose): void {
+    if (this.#state.at !== 'open') return;
+    this.#state = { at: 'ending', why };
+    this.#answerSoon(true);
+  }
+
+  protected onServiceReady(): void {
+    this.#answerSoon(false);
+  }
+
+  /** It never falls, because `received` rises by as much as waits for the service. */
+  get #limit(): number {
+    return this.#stream.received - this.service.writableLength + WINDOW_BYTES;
+  }
+
+  /** Sends what there is at the end of this turn. `evenIfEmpty`: the client needs the head of a packet. */
+  #answerSoon(evenIfEmpty: boolean): void {
+    this.#owesAnswer ||= evenIfEmpty;
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    setImmediate(() => {
+      this.#isFlushDue = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    while (this.#carrier !== null && this.#hasNews(this.#carrier)) {
+      const carrier = this.#carrier;
+      this.#owesAnswer = false;
+      carrier.send(this.nextPacket());
+      if (carrier.isPoll || this.#state.at === 'closed') {
+        this.detach(carrier);
+        carrier.dismiss();
+      }
+    }
+  }
+
+  #hasNews({ isPoll }: PacketCarrier): boolean {
+    const { at } = this.#state;
+    if (at === 'closed' || this.#owesAnswer || this.#stream.sendable > 0) return true;
+    // an earlier poll with the close may have been lost
+    if (at === 'ending' && isPoll && this.#stream.hasSentAll) return true;
+    return this.#limit - this.#announcedLimit >= WINDOW_BYTES / 4;
+  }
+
+  async #renew(token: string): Promise<void> {
+    this.#token = 'checking';
+    try {
+      await this.rights.renew(token);
+    } catch (error) {
+      // the client may send another one until the time is up
+      this.context.boundary.handleError(error);
+      this.#token = 'expired';
+      return;
+    }
+    if (this.#state.at === 'closed') return;
+    this.#token = 'valid';
+    this.context.expiry.add(this, this.rights.access);
+    this.enforce();
+  }
+}

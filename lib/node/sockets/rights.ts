@@ -1,0 +1,73 @@
+/**
+ * Whether a client may use a socket. The rules for reading a channel decide, with the name of the socket in place of the channel
+ * and the claim `sockets` in place of the token's patterns. So kicks, bans, revocations and `refresh` apply as they do there.
+ */
+import type { IncomingMessage } from 'node:http';
+import { HalodError } from '../../wire/errors.js';
+import { AppDecisions } from '../auth/app-decisions.js';
+import type { Access, Credentials } from '../auth/authenticator.js';
+import type { NodeContext } from '../node-context.js';
+
+export class SocketRights {
+  readonly #name: string;
+  readonly #context: NodeContext;
+  #access: Access;
+
+  private constructor(name: string, access: Access, context: NodeContext) {
+    this.#name = name;
+    this.#context = context;
+    const { decisions } = access.grants;
+    this.#access = this.#forSockets(access, decisions instanceof AppDecisions ? decisions.forSockets() : undefined);
+  }
+
+  /** Identifies the client, and asks the app about it. @throws HalodError if it may not open the socket */
+  static async obtain(
+    name: string,
+    credentials: Credentials,
+    request: IncomingMessage,
+    context: NodeContext,
+  ): Promise<SocketRights> {
+    const { authenticator, gate, origins } = context;
+    const isRestricted = authenticator.acceptsTokens || gate.authorizes;
+    if (!isRestricted && !authenticator.isApiKey(credentials.bearer)) origins.checkSameOrigin(request);
+    const rights = new SocketRights(name, await authenticator.authenticate(credentials, request), context);
+    await gate.ask(rights.#access, 'subscribe', [name]);
+    rights.check();
+    return rights;
+  }
+
+  get access(): Access {
+    return this.#access;
+  }
+
+  /** @throws HalodError `unauthorized`, `forbidden` */
+  check(): void {
+    const { permissions } = this.#context.core;
+    permissions.checkNotRevoked(this.#access);
+    if (permissions.maySubscribe(this.#access, this.#name)) return;
+    throw new HalodError('forbidden', `this client may not use the socket ${this.#name}`);
+  }
+
+  /** If the user was refreshed since the app has decided, asks it again, and calls `done` once it has answered. */
+  refresh(done: () => void): void {
+    const { core, gate } = this.#context;
+    // later, because the core may be running, and the app may call it
+    if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => gate.refresh(this.#access, done));
+  }
+
+  /** Replaces the token, which does not change what the app has decided. @throws HalodError if the token is refused */
+  async renew(token: string): Promise<void> {
+    const { user, grants, firstConnectedAt } = this.#access;
+    const access = await this.#context.authenticator.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 });
+    if (access.user !== user) throw new HalodError('forbidden', 'the token is for another user');
+    this.#access = this.#forSockets({ ...access, firstConnectedAt }, grants.decisions);
+  }
+
+  #forSockets(access: Access, decisions: Access['grants']['decisions']): Access {
+    const { authenticator, gate } = this.#context;
+    // where tokens decide, leaving the token out must not give a client more rights
+    const needsToken = authenticator.acceptsTokens && !gate.authorizes && !access.grants.isApp;
+    const subscribe = access.sockets ?? (needsToken ? [] : 'all');
+    return { ...access, grants: { ...access.grants, subscribe, ...(decisions && { decisions }) } };
+  }
+}

@@ -1,0 +1,129 @@
+/** An open socket on the node that holds it: the TCP connection to the service, and the rights and quotas of its client. */
+import type { Socket } from 'node:net';
+import { CLOSE, type HalodError } from '../../wire/errors.js';
+import { SERVICE_FAILED, type SocketClose } from '../../wire/socket-stream.js';
+import type { Allowance } from '../limits/quotas.js';
+import type { NodeContext } from '../node-context.js';
+import type { ClientBacklog } from '../transports/backlog.js';
+import type { TokenBearer } from '../transports/token-expiry.js';
+import type { SocketRights } from './rights.js';
+
+/** How long the last bytes of a closed socket may take to arrive, in either direction. */
+export const LINGER_MS = 30_000;
+export const NODE_LEAVES: SocketClose = [CLOSE.draining, 'draining: the node that held this socket is leaving'];
+
+export interface TunnelParts {
+  /** It is connected, and nothing has been read from it. */
+  readonly service: Socket;
+  readonly rights: SocketRights;
+  readonly allowance: Allowance;
+  readonly context: NodeContext;
+  /** The node's open sockets. A tunnel adds and removes itself. */
+  readonly tunnels: Set<Tunnel>;
+}
+
+/** The close code of an error is 4000 plus its HTTP status. */
+export function closeFor({ code, message, status }: HalodError): SocketClose {
+  return [4_000 + status, `${code}: ${message}`];
+}
+
+export abstract class Tunnel implements TokenBearer, ClientBacklog {
+  readonly allowance: Allowance;
+  protected readonly service: Socket;
+  protected readonly rights: SocketRights;
+  protected readonly context: NodeContext;
+  readonly #tunnels: Set<Tunnel>;
+
+  constructor({ service, rights, allowance, context, tunnels }: TunnelParts) {
+    this.service = service;
+    this.rights = rights;
+    this.allowance = allowance;
+    this.context = context;
+    this.#tunnels = tunnels.add(this);
+    context.stats.tunnels++;
+    context.stats.clientsAccepted++;
+    context.expiry.add(this, rights.access);
+    service.on('data', (data: Buffer) => {
+      if (!tunnels.has(this)) return;
+      context.stats.bytesOut += data.length;
+      context.stats.tunnelBytesOut += data.length;
+      this.onServiceData(data);
+      context.backlog.update(this);
+    });
+    service.on('end', () => this.onServiceEnd([CLOSE.normal, 'the service has closed the connection']));
+    service.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (tunnels.has(this)) context.stats.tunnelFailures++;
+      this.onServiceEnd([SERVICE_FAILED, `the connection to the service broke: ${code}`]);
+    });
+    rights.refresh(() => this.#closeIfForbidden());
+  }
+
+  /** Closes the socket now. Bytes of the service that were not sent yet may be dropped. */
+  abstract close(why: SocketClose): void;
+  abstract get waitingBytes(): number;
+  protected abstract onServiceData(data: Buffer): void;
+  /** The client must get all earlier bytes first. It may be called twice. */
+  protected abstract onServiceEnd(why: SocketClose): void;
+  /** A write to the service has completed. */
+  protected abstract onServiceReady(): void;
+
+  get user(): string {
+    return this.rights.access.user;
+  }
+
+  /** Call it when the client's rights may have changed. */
+  enforce(): void {
+    this.#closeIfForbidden();
+    this.rights.refresh(() => this.#closeIfForbidden());
+  }
+
+  onTokenExpiry(isWarning: boolean): void {
+    if (!isWarning) this.close([CLOSE.unauthorized, 'unauthorized: the token has expired or is no longer accepted']);
+  }
+
+  /** The memory for slow clients is used up. */
+  terminate(): void {
+    this.service.destroy();
+    this.close([CLOSE.slow, 'slow: too much is waiting to be read']);
+  }
+
+  protected writeToService(data: Uint8Array): void {
+    const { service, context } = this;
+    if (data.length === 0 || !service.writable) return;
+    context.stats.tunnelBytesIn += data.length;
+    // a few bytes that have to wait must not keep the whole buffer alive that they arrived in
+    service.write(service.writableLength > 0 ? Buffer.from(data) : data, this.#onWritten);
+    if (service.writableLength > 0) context.backlog.update(this);
+  }
+
+  /** Ends the connection to the service, after the bytes that the client has sent. */
+  protected release(): void {
+    if (!this.#tunnels.delete(this)) return;
+    const { service, context, allowance } = this;
+    context.stats.tunnels--;
+    context.expiry.delete(this);
+    const free = (): void => {
+      allowance.release();
+      context.backlog.delete(this);
+    };
+    if (service.destroyed) return free();
+    // closing with unread bytes would reset the connection, and the service could lose the client's last ones
+    service.resume().end();
+    const timer = setTimeout(() => service.destroy(), LINGER_MS).unref();
+    service.unref().once('close', () => {
+      clearTimeout(timer);
+      free();
+    });
+    if (service.writableLength === 0) free();
+  }
+
+  readonly #onWritten = (): void => this.onServiceReady();
+
+  #closeIfForbidden(): void {
+    try {
+      this.rights.check();
+    } catch (error) {
+      this.close(closeFor(this.context.boundary.handleError(error)));
+    }
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * The protocol of a socket that survives a break of the client's connection; docs/sockets.md describes it. Both ends number
+ * the bytes that they send, keep them until the other end has acknowledged them, and drop those that arrive twice.
+ */
+
+/** A WebSocket with this subprotocol carries packets. With any other it carries the bytes themselves. */
+export const SOCKET_SUBPROTOCOL = 'halod.socket.v1';
+/** How many bytes an end accepts beyond those that it has passed on. */
+export const WINDOW_BYTES = 512 * 1_024;
+export const PACKET_DATA_BYTES_MAX = 64 * 1_024;
+/** How long a client tries to resume. */
+export const RESUME_MS = 30_000;
+/** How long a node keeps a poll that it has no bytes for. */
+export const POLL_WAIT_MS = 20_000;
+/** Close code: the service cannot be reached, or the connection to it broke. */
+export const SERVICE_FAILED = 4502;
+/** Close code: the node that held the connection to the service has died, or was out of reach for too long. */
+export const SOCKET_LOST = 4510;
+
+const NEWLINE = 10;
+
+export type SocketClose = readonly [code: number, reason: string];
+
+export interface PacketHead {
+  /** The number of bytes in the stream before those of this packet. */
+  readonly at: number;
+  /** The sender has this many bytes of the other direction, and accepts them up to `limit`. */
+  readonly received: number;
+  readonly limit: number;
+  /** The socket closes after the bytes of this packet. */
+  readonly close?: SocketClose | undefined;
+  /** The secret name of the socket. A client's packet without it opens a new socket. */
+  readonly key?: string | undefined;
+  /** From the node, with `key`: its id, by which other nodes find it. */
+  readonly node?: string | undefined;
+  /** From the node: the client must send a new token. */
+  readonly expired?: boolean | undefined;
+  readonly token?: string | undefined;
+  /** From the client: it sends no bytes after those of this packet, but still reads. */
+  readonly end?: boolean | undefined;
+  /** From the client, over HTTP: this request is a poll. */
+  readonly wait?: boolean | undefined;
+}
+
+export interface SocketPacket {
+  readonly head: PacketHead;
+  readonly data: Uint8Array;
+}
+
+/** A packet is its head as one line of JSON, followed by its bytes. */
+export function encodePacket(head: PacketHead, data: Uint8Array = new Uint8Array()): Uint8Array<ArrayBuffer> {
+  const line = new TextEncoder().encode(`${JSON.stringify(head)}\n`);
+  const packet = new Uint8Array(line.length + data.length);
+  packet.set(line);
+  packet.set(data, line.length);
+  return packet;
+}
+
+/** It does not check the fields of the head. @throws SyntaxError */
+export function decodePacket(packet: Uint8Array): SocketPacket {
+  const start = packet.indexOf(NEWLINE) + 1;
+  const head = JSON.parse(new TextDecoder().decode(packet.subarray(0, start))) as PacketHead;
+  return { head, data: packet.subarray(start) };
+}
+
+/** One end of the stream. Invariant: acknowledged <= sent <= written. */
+export class StreamEnd {
+  /** Holds the unacknowledged bytes from `#start` on. It is one array, because many small ones would take far more memory. */
+  #buffer = new Uint8Array();
+  #start = 0;
+  #acknowledged = 0;
+  #sent = 0;
+  #written = 0;
+  #peerLimit = 0;
+  #received = 0;
+
+  get received(): number {
+    return this.#received;
+  }
+
+  /** Bytes that were written and are not acknowledged yet. */
+  get pending(): number {
+    return this.#written - this.#acknowledged;
+  }
+
+  /** Bytes that `take` may return now. */
+  get sendable(): number {
+    return Math.max(0, Math.min(this.#written, this.#peerLimit) - this.#sent);
+  }
+
+  get hasSentAll(): boolean {
+    return this.#sent === this.#written;
+  }
+
+  write(bytes: Uint8Array): void {
+    const { pending } = this;
+    if (this.#start + pending + bytes.length > this.#buffer.length) {
+      const larger = new Uint8Array(2 * pending + bytes.length);
+      larger.set(this.#buffer.subarray(this.#start, this.#start + pending));
+      this.#buffer = larger;
+      this.#start = 0;
+    }
+    this.#buffer.set(bytes, this.#start + pending);
+    this.#written += bytes.length;
+  }
+
+  /** The bytes for the next packet, and their place in the stream. */
+  take(bytesMax = PACKET_DATA_BYTES_MAX): [at: number, data: Uint8Array] {
+    const at = this.#sent;
+    const from = this.#start + at - this.#acknowledged;
+    const length = Math.min(this.sendable, bytesMax);
+    this.#sent += length;
+    return [at, this.#buffer.subarray(from, from + length)];
+  }
+
+  /** Call it for a new connection, because what was sent on the last one may be lost. */
+  rewind(): void {
+    this.#sent = this.#acknowledged;
+  }
+
+  /** False if the packet leaves out bytes, or acknowledges some that were never written. It may be repeated or late. */
+  fits({ head, data }: SocketPacket): boolean {
+    return head.received <= this.#written && (data.length === 0 || head.at <= this.#received);
+  }
+
+  /** Takes a packet that fits, and returns those of its bytes that are new. */
+  accept({ head, data }: SocketPacket): Uint8Array {
+    const freed = Math.max(0, head.received - this.#acknowledged);
+    this.#acknowledged += freed;
+    this.#start += freed;
+    this.#sent = Math.max(this.#sent, this.#acknowledged);
+    this.#peerLimit = Math.max(this.#peerLimit, head.limit);
+    if (this.pending === 0) this.#buffer = new Uint8Array();
+    const fresh = data.subarray(this.#received - head.at);
+    this.#received += fresh.length;
+    return fresh;
+  }
+
+  /** Whether all bytes up to the end of this packet have arrived, so that its `close` or `end` applies. */
+  hasAllOf({ head, data }: SocketPacket): boolean {
+    return head.at + data.length <= this.#received;
+  }
+}
