@@ -26,5 +26,6 @@ export type { Client, ClientEvents } from './client.js';
 export type { ClientGap, ClientState, ExportedState } from './core/ports.js';
 export type { ClientOptions, PresenceState, PublisherOptions, PublishOptions, SubscribeOptions } from './options.js';
 export type { OutgoingMessage, Publisher } from './publisher.js';
+export type { ByteSocket, ByteSocketEvents } from './socket.js';
 export type { Subscribed, Subscription, SubscriptionEvents } from './subscription.js';
 export type { TransportName } from './transports/transport.js';

@@ -26,6 +26,8 @@ import {
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { SharedChannel } from './shared-channel.js';
+import { type ByteSocket, openSocket } from './socket.js';
+import type { SocketHost } from './socket-session.js';
 import type { Subscribed, Subscription } from './subscription.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
@@ -45,6 +47,7 @@ export interface ClientEvents<T = unknown> {
 export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #core: ClientCore;
   readonly #runtime: Runtime;
+  readonly #socketHost: SocketHost;
   readonly #channels = new Map<string, SharedChannel>();
   /**
    * Channels that ended recently, or when the client closed. `exportState` needs them, because the application may not have
@@ -65,17 +68,20 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (this.#hasOwnPlace) this.#unheard = [];
     const names = checkTransports(options.transports ?? platform.transports);
     const loaders = names.map((name) => loaderOf(name, platform, apiKey));
+    const clientAgeMs = startAgeClock();
+    const connectionOptions = connectionOptionsOf(urls, options);
+    this.#socketHost = { client: this, platform, urls: connectionOptions.urls, options, clientAgeMs };
     const transports = new TransportSelector(loaders, {
       apiKey,
       user,
       parseJson: platform.parseJson,
-      clientAgeMs: startAgeClock(),
+      clientAgeMs,
       readerOf: (channel) => this.#core.readers.get(channel),
     });
     this.#runtime = new Runtime(transports, getToken, (error) => this.#report(error));
     this.#core = new ClientCore(
       {
-        ...connectionOptionsOf(urls, options),
+        ...connectionOptions,
         // a token already names the user
         user: getToken || token !== undefined ? '' : checkUser(user),
         hasApiKey: apiKey !== undefined,
@@ -183,6 +189,14 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   presence(channel: string): Promise<Presence> {
     return this.#query({ type: 'presence', channel });
+  }
+
+  /**
+   * Opens a byte stream to the service that the nodes know by this name (`--socket`). It survives a break of the client's
+   * connection, with each byte once and in order, and is closed with the client.
+   */
+  openSocket(name: string): ByteSocket {
+    return openSocket(name, this.#socketHost);
   }
 
   /**

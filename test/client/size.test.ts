@@ -14,8 +14,8 @@ interface Sizes {
   readonly later: number;
 }
 
-/** Without `splitting`, the bundle is a single file, so nothing is loaded later. */
-async function sizesOf(code: string, splitting = true): Promise<Sizes> {
+/** Without `splitting`, the bundle is a single file, so nothing is loaded later. `hasSockets`: with the code behind `openSocket`. */
+async function sizesOf(code: string, splitting = true, hasSockets = false): Promise<Sizes> {
   const { outputFiles, metafile } = await build({
     stdin: { contents: code, resolveDir: join(ROOT, 'dist/lib') },
     bundle: true,
@@ -24,7 +24,7 @@ async function sizesOf(code: string, splitting = true): Promise<Sizes> {
     format: 'esm',
     target: 'es2022',
     platform: 'browser',
-    external: ['react'],
+    external: hasSockets ? ['react'] : ['react', './socket-session-*'],
     outdir: 'out',
     metafile: true,
     write: false,
@@ -58,6 +58,16 @@ test('the client with all its transports, bundled into one file, is smaller than
   const { first } = await sizesOf(CLIENT, false);
   t.log(`${first} bytes`);
   t.true(first < 24_000);
+});
+
+test('the code behind openSocket is loaded on use, and adds less than 4 kB, also to a bundle in one file', async (t) => {
+  const [without, withSockets] = [await sizesOf(CLIENT), await sizesOf(CLIENT, true, true)];
+  const inOneFile = (await sizesOf(CLIENT, false, true)).first - (await sizesOf(CLIENT, false)).first;
+  const onUse = withSockets.later - without.later;
+  t.log(`${onUse} bytes on use, ${inOneFile} in one file`);
+  t.true(withSockets.first < 20_000);
+  t.true(onUse > 0 && onUse < 4_000);
+  t.true(inOneFile < 4_000);
 });
 
 test('the React hooks add less than 2 kB', async (t) => {

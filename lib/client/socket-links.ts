@@ -1,0 +1,133 @@
+/** The ways that the packets of a socket take to a node: a WebSocket, or requests over HTTP. */
+import { type PacketHead, POLL_WAIT_MS, SOCKET_SUBPROTOCOL } from '../wire/socket-stream.js';
+import type { Platform, PlatformSocket } from './platform.js';
+
+export interface LinkPorts {
+  /** The address of the node. */
+  readonly url: string;
+  readonly platform: Platform;
+  readonly apiKey: string | undefined;
+  /** The link opens the socket, instead of resuming it. */
+  readonly isNew: boolean;
+  /** The URL for the next request. */
+  target(): string;
+  /** A packet without bytes. */
+  packet(fields?: Partial<PacketHead>): Uint8Array<ArrayBuffer>;
+  onConnected(): void;
+  /** @throws Error if it is not a valid packet */
+  onPacket(packet: ArrayBuffer): void;
+  onBreak(code?: number, reason?: string): void;
+}
+
+/** It sends its first packet by itself. */
+export interface Link {
+  /** Whether it takes another packet now. If not, it does after the next `onPacket`. */
+  isReady(): boolean;
+  send(packet: Uint8Array<ArrayBuffer>): void;
+  close(): void;
+}
+
+const CLOSE_TIMEOUT_MS = 1_000;
+const REQUEST_TIMEOUT_MS = POLL_WAIT_MS + 10_000;
+
+export function overWebSocket(ports: LinkPorts): Link {
+  let socket: PlatformSocket | undefined;
+  let isClosed = false;
+  const onBreak = (): void => ports.onBreak();
+  ports.platform
+    .loadSocket(ports.apiKey)
+    .then((open) => {
+      if (isClosed) return;
+      socket = Object.assign(open(ports.target().replace(/^http/i, 'ws'), SOCKET_SUBPROTOCOL), {
+        binaryType: 'arraybuffer',
+      });
+      socket.onopen = () => {
+        ports.onConnected();
+        socket!.send(ports.packet());
+      };
+      socket.onmessage = ({ data }) => {
+        try {
+          ports.onPacket(data as ArrayBuffer);
+        } catch {
+          onBreak();
+        }
+      };
+      socket.onclose = socket.onerror = onBreak;
+    })
+    .catch(onBreak);
+  return {
+    isReady: () => true,
+    send: (packet) => socket!.send(packet),
+    close() {
+      isClosed = true;
+      socket?.close(1000, '');
+      // the package ws would keep the process alive for 30 s if the node does not answer
+      if (socket?.terminate) setTimeout(() => socket!.terminate!(), CLOSE_TIMEOUT_MS).unref?.();
+    },
+  };
+}
+
+/** Sends one packet at a time, and polls beside that. Polls pass every proxy, so this stands in for server-sent events too. */
+export function overHttp(ports: LinkPorts): Link {
+  const headers = {
+    'content-type': 'application/octet-stream',
+    ...(ports.apiKey && { authorization: `Bearer ${ports.apiKey}` }),
+  };
+  const requests = new Set<AbortController>();
+  let credentials: RequestCredentials = 'same-origin';
+  let isSending = true;
+  let isClosed = false;
+  const onBreak = (): void => ports.onBreak();
+
+  async function request(url: string, body?: Uint8Array<ArrayBuffer>): Promise<ArrayBuffer> {
+    const abort = new AbortController();
+    const timer = setTimeout(() => abort.abort(), REQUEST_TIMEOUT_MS);
+    requests.add(abort);
+    try {
+      const response = await fetch(url, {
+        signal: abort.signal,
+        credentials,
+        ...(body && { method: 'POST', headers, body }),
+      });
+      if (response.ok) return await response.arrayBuffer();
+      // this throws unless it is the answer of a node
+      const { code, message } = ((await response.json()) as { error: { code: string; message: string } }).error;
+      if (code) ports.onBreak(4_000 + response.status, `${code}: ${message}`);
+      throw new Error(message);
+    } finally {
+      clearTimeout(timer);
+      requests.delete(abort);
+    }
+  }
+
+  async function send(packet: Uint8Array<ArrayBuffer>): Promise<void> {
+    isSending = true;
+    const answer = await request(ports.target(), packet);
+    isSending = false;
+    ports.onPacket(answer);
+  }
+
+  async function run(): Promise<void> {
+    if (ports.isNew) {
+      // a browser discards the answer if it sends cookies to another origin that has not asked for them
+      const hello = await request(`${ports.url}/v1/poll?hello=node`);
+      if ((JSON.parse(new TextDecoder().decode(hello)) as { cookies: boolean }).cookies) credentials = 'include';
+      ports.onConnected();
+    }
+    if (!isClosed) await send(ports.packet());
+    while (!isClosed) ports.onPacket(await request(ports.target(), ports.packet({ wait: true })));
+  }
+
+  run().catch(onBreak);
+  return {
+    isReady: () => !isSending,
+    send: (packet) => void send(packet).catch(onBreak),
+    close() {
+      isClosed = true;
+      // the last packet, which confirms the close, needs a moment
+      setTimeout(() => {
+        for (const abort of requests) abort.abort();
+      }, CLOSE_TIMEOUT_MS).unref?.();
+    },
+  };
+}

@@ -1,0 +1,265 @@
+/** The client's end of a resumable socket. It finds a way to a node, notices when that breaks, and continues on another. */
+import {
+  decodePacket,
+  encodePacket,
+  type PacketHead,
+  RESUME_MS,
+  SOCKET_LOST,
+  type SocketPacket,
+  StreamEnd,
+  WINDOW_BYTES,
+} from '../wire/socket-stream.js';
+import type { ClientOptions } from './options.js';
+import type { Platform } from './platform.js';
+import { type Link, type LinkPorts, overHttp, overWebSocket } from './socket-links.js';
+
+export interface ResumerHost {
+  readonly platform: Platform;
+  readonly urls: readonly string[];
+  readonly options: ClientOptions;
+  readonly client: { readonly state: object };
+  clientAgeMs(): number;
+}
+
+interface ResumerPorts {
+  onOpen(url: string): void;
+  onData(data: Uint8Array): void;
+  /** The node may have acknowledged bytes. */
+  onRoom(): void;
+  onClose(code: number, reason: string): void;
+  /** Bytes that the application has not read yet. */
+  unreadBytes(): number;
+}
+
+/** A link that has not answered within this time after a heartbeat is replaced. */
+const HEARTBEAT_MS = 10_000;
+/** The time for a link to reach a node. It grows with each round, because the network may only be slow. */
+const CONNECT_MS = 3_000;
+/** How often every way is tried before a socket that was never open fails. */
+const OPEN_ROUNDS = 3;
+const ROUND_PAUSE_MS_MAX = 2_000;
+
+export class SocketResumer {
+  readonly #name: string;
+  readonly #host: ResumerHost;
+  readonly #ports: ResumerPorts;
+  readonly #stream = new StreamEnd();
+  readonly #heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS);
+  readonly #stopWatching: () => void;
+  /** The ways that this round has not tried yet. */
+  #ways: [url: string, open: typeof overHttp][] = [];
+  #round = 0;
+  #link: Link | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  /** The address at which a node answered last. */
+  #url: string | undefined;
+  /** From the node's first packet. */
+  #key: string | undefined;
+  #node: string | undefined;
+  /** It goes into the next packet. */
+  #token: string | undefined;
+  #isRenewing = false;
+  /** When the last working link broke; undefined while one works. */
+  #brokenAt: number | undefined = Date.now();
+  #isAnswered = true;
+  #owesPacket = false;
+  #announcedLimit = 0;
+  /** What follows the last byte, whether this link has carried it, and the heartbeats since a closing socket last got on. */
+  #ending: 'end' | 'close' | undefined;
+  #hasSentEnding = false;
+  #stuckBeats = 0;
+  #isFlushDue = false;
+  #isClosed = false;
+
+  constructor(name: string, host: ResumerHost, ports: ResumerPorts) {
+    this.#name = name;
+    this.#host = host;
+    this.#ports = ports;
+    this.#stopWatching = host.platform.watch((hasNetworkChanged) => hasNetworkChanged && this.#key && this.#onBreak());
+    this.#fetchToken().then(
+      () => this.#connect(),
+      (error: Error) => this.#finish(4401, `getToken failed: ${error?.message}`),
+    );
+    this.#timer = setTimeout(() => this.#finish(4401, 'getToken did not answer in time'), RESUME_MS);
+  }
+
+  get pending(): number {
+    return this.#stream.pending;
+  }
+
+  write(bytes: Uint8Array): void {
+    if (this.#ending) return;
+    this.#stream.write(bytes);
+    this.flush();
+  }
+
+  /** After the bytes that were written: `end` closes this direction, `close` the socket. */
+  end(ending: 'end' | 'close'): void {
+    if (this.#ending === 'close') return;
+    this.#ending = ending;
+    this.#hasSentEnding = false;
+    this.flush();
+  }
+
+  abort(reason = 'closed before it was open'): void {
+    queueMicrotask(() => this.#finish(1006, reason));
+  }
+
+  /** Sends what there is, once the application has returned. */
+  flush(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    queueMicrotask(() => {
+      this.#isFlushDue = false;
+      const stream = this.#stream;
+      while (this.#brokenAt === undefined && this.#link?.isReady()) {
+        const owesEnding = this.#ending && !this.#hasSentEnding && stream.hasSentAll;
+        // acknowledgements wait, because each packet counts towards the user's rate of messages
+        const owesLimit = this.#limit - this.#announcedLimit >= WINDOW_BYTES / 4;
+        if (!(this.#owesPacket || owesEnding || owesLimit || stream.sendable > 0)) return;
+        this.#owesPacket = false;
+        const [at, data] = stream.take();
+        const ending = stream.hasSentAll ? this.#ending : undefined;
+        this.#hasSentEnding = ending !== undefined;
+        this.#link.send(this.#packet({ at, ...(ending && { [ending]: ending === 'end' || [1000, ''] }) }, data));
+      }
+    });
+  }
+
+  get #limit(): number {
+    return Math.max(0, this.#stream.received - this.#ports.unreadBytes() + WINDOW_BYTES);
+  }
+
+  #packet(fields?: Partial<PacketHead>, data?: Uint8Array): Uint8Array<ArrayBuffer> {
+    const limit = this.#limit;
+    const head = { at: 0, received: this.#stream.received, limit, key: this.#key, token: this.#token, ...fields };
+    this.#announcedLimit = limit;
+    if (this.#key) this.#token = undefined;
+    return encodePacket(head, data);
+  }
+
+  async #fetchToken(): Promise<void> {
+    const { token, getToken } = this.#host.options;
+    this.#token = getToken ? await getToken() : token;
+  }
+
+  #connect(): void {
+    if (this.#isClosed) return;
+    const { platform, options, urls, client, clientAgeMs } = this.#host;
+    if (this.#ways.length === 0) {
+      const names = options.transports ?? platform.transports;
+      const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
+      // a random start spreads the sockets over the nodes, and the client itself may have found a further node
+      const start = Math.floor(Math.random() * urls.length);
+      const known = new Set([this.#url, ...urls.slice(start), ...urls, (client.state as { url?: string }).url]);
+      this.#ways = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));
+      this.#round++;
+    }
+    const [base, open] = this.#ways.shift()!;
+    const url = base.replace(/\/+$/, '');
+    const path = `/v1/socket/${encodeURIComponent(this.#name)}`;
+    const user = options.user && !this.#token ? `&user=${encodeURIComponent(options.user)}` : '';
+    const ports: LinkPorts = {
+      url,
+      platform,
+      apiKey: options.apiKey,
+      isNew: !this.#key,
+      target: () => `${url}${path}?${this.#node ? `node=${this.#node}` : `age=${clientAgeMs()}${user}`}`,
+      packet: (fields) => this.#packet(fields),
+      onConnected: () => this.#link === link && clearTimeout(this.#timer),
+      onPacket: (bytes) => {
+        if (this.#link === link) this.#onPacket(decodePacket(new Uint8Array(bytes)), base, url + path);
+      },
+      onBreak: (code, reason) => this.#link === link && this.#onBreak(code, reason),
+    };
+    const link = open(ports);
+    this.#link = link;
+    this.#isAnswered = true;
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#onBreak(), CONNECT_MS * this.#round);
+  }
+
+  #onPacket(packet: SocketPacket, base: string, url: string): void {
+    const { head } = packet;
+    const stream = this.#stream;
+    const isNew = !this.#key;
+    if (isNew && head.close && !head.key) return this.#onBreak(...head.close);
+    const { pending } = stream;
+    const data = stream.accept(packet);
+    if (stream.pending < pending) this.#stuckBeats = 0;
+    if (this.#brokenAt !== undefined) {
+      clearTimeout(this.#timer);
+      stream.rewind();
+      this.#brokenAt = undefined;
+      this.#hasSentEnding = this.#isRenewing = false;
+      this.#url = base;
+      this.#ways = [];
+      this.#round = 0;
+    }
+    this.#isAnswered = true;
+    if (isNew) {
+      this.#key = head.key;
+      this.#node = head.node;
+      this.#token = undefined;
+      this.#ports.onOpen(url.replace(/^http/i, 'ws'));
+    }
+    if (data.length > 0) this.#ports.onData(data);
+    if (head.close && stream.hasAllOf(packet)) {
+      // the node frees the socket at once if it knows that everything has arrived
+      this.#link?.send(this.#packet({ close: head.close }));
+      return this.#finish(...head.close);
+    }
+    if (head.expired && !this.#isRenewing) {
+      this.#isRenewing = true;
+      this.#fetchToken().then(
+        () => this.#ping(),
+        () => {},
+      );
+    }
+    this.#ports.onRoom();
+    this.flush();
+  }
+
+  /** `code`: that of the node, if it has refused to open the socket. */
+  #onBreak(code = 1006, reason = 'no node could be reached'): void {
+    clearTimeout(this.#timer);
+    this.#link?.close();
+    this.#link = undefined;
+    const isRoundOver = this.#ways.length === 0;
+    this.#brokenAt ??= Date.now();
+    if (!this.#key) {
+      // another node may accept what this one cannot at the moment
+      const isFinal = code !== 1006 && code !== 4503;
+      if (isFinal || (isRoundOver && this.#round >= OPEN_ROUNDS)) return this.#finish(code, reason);
+    } else if (Date.now() - this.#brokenAt > RESUME_MS)
+      return this.#finish(SOCKET_LOST, 'the node that held this socket has died, or cannot be reached');
+    const pauseMs = isRoundOver ? Math.random() * Math.min(ROUND_PAUSE_MS_MAX, 100 * 2 ** this.#round) : 0;
+    this.#timer = setTimeout(() => this.#connect(), pauseMs);
+  }
+
+  /** It counts beats instead of time, because browsers delay the timers of hidden tabs. */
+  #beat(): void {
+    if (this.#ending === 'close' && ++this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
+      return this.#finish(1006, 'the service has not read the last bytes');
+    if (!this.#link) return;
+    if (!this.#isAnswered) return this.#onBreak();
+    this.#isAnswered = this.#isRenewing = false;
+    this.#ping();
+  }
+
+  #ping(): void {
+    this.#owesPacket = true;
+    this.flush();
+  }
+
+  #finish(code: number, reason: string): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    clearInterval(this.#heartbeat);
+    clearTimeout(this.#timer);
+    this.#stopWatching();
+    this.#link?.close();
+    this.#link = undefined;
+    this.#ports.onClose(code, reason);
+  }
+}

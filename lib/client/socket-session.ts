@@ -1,0 +1,182 @@
+/** The code behind a socket of `client.openSocket`: its methods, events and streams. */
+import { WINDOW_BYTES } from '../wire/socket-stream.js';
+import type { ClientState } from './core/ports.js';
+import type { Emitter } from './emitter.js';
+import { type ResumerHost, SocketResumer } from './socket-resumer.js';
+
+export interface SocketHost extends ResumerHost {
+  readonly client: Pick<Emitter<{ state: ClientState }>, 'on' | 'off'> & { readonly state: ClientState };
+}
+
+type Sendable = string | ArrayBufferLike | ArrayBufferView | Blob;
+
+interface SocketShell {
+  readonly name: string;
+  readonly socket: {
+    readyState: number;
+    url: string;
+    readonly binaryType: string;
+    readonly onmessage: unknown;
+    send(data: Sendable): void;
+    close(code?: number, reason?: string): void;
+  };
+  /** The application has the other side of each. They are empty objects on a platform without streams. */
+  readonly incoming: Partial<TransformStream<Uint8Array>>;
+  readonly outgoing: Partial<TransformStream<Sendable>>;
+  /** The events for which a listener was added. */
+  readonly listened: ReadonlySet<string>;
+  emit(type: 'open' | 'message' | 'error' | 'close', fields?: object): void;
+}
+
+const [CONNECTING, OPEN, CLOSING, CLOSED] = [0, 1, 2, 3];
+
+export class SocketSession {
+  readonly #shell: SocketShell;
+  readonly #client: SocketHost['client'];
+  readonly #resumer: SocketResumer;
+  readonly #writer: WritableStreamDefaultWriter<Uint8Array> | undefined;
+  readonly #reader: ReadableStreamDefaultReader<Sendable> | undefined;
+  /** Bytes that wait in `readable`, and a promise that resolves once all of them are read. */
+  #unreadBytes = 0;
+  #allRead: Promise<unknown> = Promise.resolve();
+  /** What was sent after a Blob waits until that is read. */
+  readonly #queue: (Blob | Uint8Array)[] = [];
+  #ownClose: [code: number, reason: string] | undefined;
+  #onRoom: (() => void) | undefined;
+
+  constructor(shell: SocketShell, host: SocketHost) {
+    const { socket, name } = shell;
+    this.#shell = shell;
+    this.#client = host.client;
+    this.#writer = shell.incoming.writable?.getWriter();
+    this.#reader = shell.outgoing.readable?.getReader();
+    this.#resumer = new SocketResumer(name, host, {
+      onOpen: (url) => this.#onOpen(url),
+      onData: (data) => this.#onData(data),
+      onRoom: () => this.#onRoom?.(),
+      onClose: (code, reason) => this.#onClose(code, reason),
+      unreadBytes: () => (this.#isRead ? this.#unreadBytes : 0),
+    });
+    Object.defineProperty(socket, 'bufferedAmount', {
+      get: () =>
+        this.#queue.reduce((sum, each) => sum + ('size' in each ? each.size : each.length), this.#resumer.pending),
+    });
+    socket.close = (code, reason) => this.#close(code, reason);
+    // the application has cancelled `readable`
+    this.#writer?.closed.catch(() => this.#close());
+    host.client.on('state', this.#onClientState);
+    if (socket.readyState === CONNECTING) this.#onClientState();
+    else this.#resumer.abort();
+  }
+
+  /** Without a listener the bytes wait in `readable`, so that none are lost before the application begins to read it. */
+  get #isRead(): boolean {
+    const { socket, incoming, listened } = this.#shell;
+    if (socket.readyState !== OPEN || incoming.readable === undefined) return false;
+    return incoming.readable.locked || !(socket.onmessage || listened.has('message'));
+  }
+
+  readonly #onClientState = (): void => {
+    const { state } = this.#client;
+    if (state.state !== 'closed') return;
+    // the node closes the socket with this code too if the app has disconnected the user
+    this.#close(
+      state.error?.code === 'forbidden' ? 4403 : state.error?.code === 'unauthorized' ? 4401 : 1001,
+      state.reason,
+    );
+  };
+
+  #onOpen(url: string): void {
+    const { socket } = this.#shell;
+    socket.url = url;
+    socket.readyState = OPEN;
+    socket.send = (data) => this.#send(data);
+    this.#emit('open');
+    this.#readOutgoing().catch(() => this.#close());
+  }
+
+  #onData(data: Uint8Array): void {
+    const { socket, listened } = this.#shell;
+    if (socket.readyState !== OPEN) return;
+    // the application may keep or transfer the bytes, so each reader gets a copy
+    if (this.#isRead) {
+      this.#unreadBytes += data.length;
+      const onRead = (): void => {
+        this.#unreadBytes -= data.length;
+        this.#resumer.flush();
+      };
+      this.#allRead = this.#writer!.write(data.slice()).then(onRead, onRead);
+    }
+    if (socket.onmessage || listened.has('message')) {
+      const { buffer } = data.slice();
+      this.#emit('message', { data: socket.binaryType === 'blob' ? new Blob([buffer]) : buffer });
+    }
+  }
+
+  #onClose(code: number, reason: string): void {
+    const wasClean = code === 1000;
+    const error = Object.assign(new Error(`the socket is closed: ${reason}`), { code });
+    this.#shell.socket.readyState = CLOSED;
+    this.#shell.socket.send = () => {};
+    this.#client.off('state', this.#onClientState);
+    this.#allRead.then(() => (wasClean ? this.#writer?.close() : this.#writer?.abort(error))).catch(() => {});
+    this.#reader?.cancel(error).catch(() => {});
+    if (!wasClean) this.#emit('error', { error, message: error.message });
+    if (wasClean && this.#ownClose) [code, reason] = this.#ownClose;
+    this.#emit('close', { code, reason, wasClean });
+  }
+
+  #send(data: Sendable): void {
+    if (this.#shell.socket.readyState !== OPEN) return;
+    const isBlob = typeof Blob !== 'undefined' && data instanceof Blob;
+    if (!isBlob && this.#queue.length === 0) this.#resumer.write(bytesOf(data));
+    else if (this.#queue.push(isBlob ? data : bytesOf(data).slice()) === 1)
+      this.#sendQueue().catch(() => this.#resumer.abort('a Blob could not be read'));
+  }
+
+  async #sendQueue(): Promise<void> {
+    for (let next = this.#queue[0]; next !== undefined; next = this.#queue[0]) {
+      this.#resumer.write('size' in next ? new Uint8Array(await next.arrayBuffer()) : next);
+      this.#queue.shift();
+    }
+    if (this.#ownClose) this.#resumer.end('close');
+  }
+
+  async #readOutgoing(): Promise<void> {
+    while (this.#reader) {
+      const { done, value } = await this.#reader.read();
+      if (!done) this.#send(value);
+      while (this.#resumer.pending >= WINDOW_BYTES || this.#queue.length > 0)
+        await new Promise<void>((resolve) => (this.#onRoom = resolve));
+      if (done) return this.#resumer.end('end');
+    }
+  }
+
+  #close(code = 1000, reason = ''): void {
+    const { socket } = this.#shell;
+    const { readyState } = socket;
+    if (readyState >= CLOSING) return;
+    socket.readyState = CLOSING;
+    this.#ownClose = [code, reason];
+    if (readyState === CONNECTING) this.#resumer.abort();
+    else if (this.#queue.length === 0) this.#resumer.end('close');
+  }
+
+  /** An error in a handler is reported as with a WebSocket, and does not disturb the stream. */
+  #emit(...args: Parameters<SocketShell['emit']>): void {
+    try {
+      this.#shell.emit(...args);
+    } catch (error) {
+      setTimeout(() => {
+        throw error;
+      });
+    }
+  }
+}
+
+function bytesOf(data: Sendable): Uint8Array {
+  if (ArrayBuffer.isView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
+  // not `instanceof`, which fails for the buffers of other frames
+  if (typeof data === 'object' && 'byteLength' in data) return new Uint8Array(data);
+  return new TextEncoder().encode(data as string);
+}

@@ -1,0 +1,97 @@
+/** What `client.openSocket` returns. Only this shell is loaded with the page; the code behind it is loaded on first use. */
+import type { SocketHost } from './socket-session.js';
+
+export interface ByteSocketEvents {
+  open: Event;
+  /** `data` is a Blob or an ArrayBuffer, as `binaryType` says, and has the next bytes of the stream. */
+  message: MessageEvent;
+  error: Event;
+  close: Event & { readonly code: number; readonly reason: string; readonly wasClean: boolean };
+}
+
+/** A byte stream to a service behind the cluster, with the interface of a browser's WebSocket. */
+export interface ByteSocket extends EventTarget {
+  readonly CONNECTING: 0;
+  readonly OPEN: 1;
+  readonly CLOSING: 2;
+  readonly CLOSED: 3;
+  readonly readyState: 0 | 1 | 2 | 3;
+  /** Bytes that were sent and that the node has not acknowledged yet. */
+  readonly bufferedAmount: number;
+  readonly url: string;
+  readonly protocol: string;
+  readonly extensions: string;
+  binaryType: 'blob' | 'arraybuffer';
+  onopen: ((event: ByteSocketEvents['open']) => unknown) | null;
+  onmessage: ((event: ByteSocketEvents['message']) => unknown) | null;
+  onerror: ((event: ByteSocketEvents['error']) => unknown) | null;
+  onclose: ((event: ByteSocketEvents['close']) => unknown) | null;
+  /** The bytes of the service, which has to wait while they are not read. It fails unless the socket closes cleanly. */
+  readonly readable: ReadableStream<Uint8Array>;
+  /** Writes wait while the service does not read. Closing it ends only this direction. */
+  readonly writable: WritableStream<Uint8Array | ArrayBuffer | string>;
+  /** Text is sent as UTF-8. @throws Error `InvalidStateError` before the socket is open */
+  send(data: string | ArrayBufferLike | ArrayBufferView | Blob): void;
+  /** The service first gets everything that was sent. */
+  close(code?: number, reason?: string): void;
+  addEventListener<K extends keyof ByteSocketEvents>(
+    type: K,
+    listener: (event: ByteSocketEvents[K]) => unknown,
+    options?: Parameters<EventTarget['addEventListener']>[2],
+  ): void;
+  addEventListener(...args: Parameters<EventTarget['addEventListener']>): void;
+}
+
+export function openSocket(name: string, host: SocketHost): ByteSocket {
+  // React Native may lack these
+  const { EventTarget = Object as never, Event = Object as never, TransformStream = Object as never } = globalThis;
+  const [incoming, outgoing] = [new TransformStream(), new TransformStream()];
+  const target = new EventTarget();
+  const listened = new Set<string>();
+  const { addEventListener } = target;
+  const socket = Object.assign(target, {
+    CONNECTING: 0,
+    OPEN: 1,
+    CLOSING: 2,
+    CLOSED: 3,
+    readyState: 0,
+    bufferedAmount: 0,
+    url: name,
+    protocol: '',
+    extensions: '',
+    binaryType: 'blob',
+    onopen: null,
+    onmessage: null,
+    onerror: null,
+    onclose: null,
+    readable: incoming.readable,
+    writable: outgoing.writable,
+    send(): void {
+      throw Object.assign(new Error('the socket is not open'), { name: 'InvalidStateError' });
+    },
+    close(): void {
+      socket.readyState ||= 2;
+    },
+    addEventListener(...args: Parameters<typeof addEventListener>): void {
+      listened.add(args[0]);
+      addEventListener.apply(socket, args);
+    },
+  });
+  const emit = (type: keyof ByteSocketEvents, fields?: object): void => {
+    const event = Object.assign(new Event(type), fields);
+    socket.dispatchEvent?.(event);
+    (socket[`on${type}`] as ((event: Event) => void) | null)?.(event);
+  };
+  import('./socket-session.js').then(
+    ({ SocketSession }) =>
+      new SocketSession({ name, socket: socket as never, incoming, outgoing, listened, emit }, host),
+    (error: Error) => {
+      socket.readyState = 3;
+      void incoming.writable?.abort(error);
+      void outgoing.readable?.cancel(error);
+      emit('error');
+      emit('close', { code: 1006, reason: error.message, wasClean: false });
+    },
+  );
+  return socket as ByteSocket;
+}
