@@ -77,10 +77,11 @@ export async function call<T>(
   method = body === undefined ? 'GET' : 'POST',
 ): Promise<T> {
   const url = nodeUrl(target.node);
-  const headers: Record<string, string> = { accept: 'application/json' };
+  const headers: Record<string, string> = {
+    accept: 'application/json',
+    ...authorization(target.apiKey || target.token),
+  };
   if (body !== undefined) headers['content-type'] = 'application/json';
-  const bearer = target.apiKey || target.token;
-  if (bearer) headers['authorization'] = `Bearer ${bearer}`;
   let response: Response;
   let text: string;
   try {
@@ -113,13 +114,16 @@ export async function openStream(
   init: { readonly method?: string; readonly headers?: Readonly<Record<string, string>> } = {},
 ): Promise<AsyncIterable<Uint8Array>> {
   const url = nodeUrl(target.node);
-  const bearer = target.apiKey || target.token;
-  const headers = { ...init.headers, ...(bearer ? { authorization: `Bearer ${bearer}` } : {}) };
+  const headers = { ...init.headers, ...authorization(target.apiKey || target.token) };
   const response = await fetch(url + path, { ...init, headers }).catch((error: unknown) => {
     throw new CommandError('unreachable', `no node answers at ${url}: ${reasonOf(error)}`, true);
   });
   if (response.ok && response.body !== null) return response.body;
   throw refusalOf(await response.json().catch(() => ({})), `${url}${path} answered ${response.status}`);
+}
+
+export function authorization(bearer: string | undefined): Record<string, string> {
+  return bearer ? { authorization: `Bearer ${bearer}` } : {};
 }
 
 function refusalOf(answer: unknown, fallback: string): CommandError {

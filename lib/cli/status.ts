@@ -1,8 +1,9 @@
 /** `halod status`: shows the nodes of a cluster, as one of them sees it. */
+
+import type { Rates } from '../console/assets/rates.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import { EXIT } from './failure.js';
 import { colour, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
-import type { NodeRates } from './rates.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
@@ -19,7 +20,7 @@ export async function runStatus(options: CommonOptions): Promise<number> {
 }
 
 /** `rates`: by URL of the node; without them the table has no columns for rates. */
-export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string, NodeRates>): string[] {
+export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string, Rates>): string[] {
   const { slots, copies, iteration } = cluster;
   // choose colours before nodes are left out, so that they are the same as in `shareBar`
   const nodes = cluster.nodes
@@ -96,7 +97,7 @@ function clientsCell(node: ClusterNode): string {
   return node.connections < 0 ? '?' : formatCount(node.connections);
 }
 
-function rateCells(rates: NodeRates | undefined): string[] {
+function rateCells(rates: Rates | undefined): string[] {
   return rates ? [formatCount(Math.round(rates.published)), formatCount(Math.round(rates.delivered))] : ['', ''];
 }
 

@@ -1,10 +1,10 @@
 /** `halod top`: shows a cluster in the terminal and refreshes it until Ctrl-C; with --json it prints one line per refresh. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { RateMeter, type Rates } from '../console/assets/rates.js';
 import { readDurationMs } from './duration.js';
 import { CommandError, EXIT } from './failure.js';
 import { colour, plain, printJson } from './output.js';
-import { type NodeRates, RateReader } from './rates.js';
-import { type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
+import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
 import { formatStatus, isLive } from './status.js';
 
 /** Terminal escape codes. The first two also hide and show the cursor. */
@@ -15,6 +15,7 @@ const CLEAR_LINE = '\u001b[K';
 const CLEAR_REST = '\u001b[J';
 
 const INTERVAL_MIN_MS = 100;
+const METRICS_TIMEOUT_MS = 1_000;
 
 export async function runTop(options: CommonOptions & { readonly interval: string }): Promise<number> {
   const intervalMs = readDurationMs('--interval', options.interval, INTERVAL_MIN_MS);
@@ -26,8 +27,8 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   let cluster = await getCluster(options);
   let nodeUrls = liveUrls(cluster);
   let warning = '';
-  const rateReader = new RateReader(options.apiKey);
-  let rates = await rateReader.read(nodeUrls);
+  const meters = new Map<string, RateMeter>();
+  let rates = await readRates(nodeUrls, meters, options);
   if (usesScreen) process.stdout.write(ENTER_SCREEN);
   try {
     for (;;) {
@@ -40,7 +41,7 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
         cluster = answer;
         nodeUrls = liveUrls(answer);
       }
-      rates = await rateReader.read(nodeUrls);
+      rates = await readRates(nodeUrls, meters, options);
       warning = answer ? '' : 'no node answers; showing the last known state';
     }
   } finally {
@@ -49,12 +50,7 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   return EXIT.done;
 }
 
-function draw(
-  cluster: ClusterAnswer,
-  rates: ReadonlyMap<string, NodeRates>,
-  warning: string,
-  usesScreen: boolean,
-): void {
+function draw(cluster: ClusterAnswer, rates: ReadonlyMap<string, Rates>, warning: string, usesScreen: boolean): void {
   const heading = `${new Date().toLocaleTimeString('en-GB')}  ${warning === '' ? '' : colour('red', warning)}`;
   const lines = [heading, '', ...formatStatus(cluster, rates)];
   if (!usesScreen) {
@@ -81,6 +77,24 @@ async function askAny(urls: readonly string[], options: CommonOptions): Promise<
     }
   }
   return undefined;
+}
+
+/** Rates by URL, only of nodes that answer now and have answered before. */
+async function readRates(
+  urls: readonly string[],
+  meters: Map<string, RateMeter>,
+  { apiKey }: CommonOptions,
+): Promise<ReadonlyMap<string, Rates>> {
+  for (const url of meters.keys()) if (!urls.includes(url)) meters.delete(url);
+  for (const url of urls) if (!meters.has(url)) meters.set(url, new RateMeter());
+  const rates = new Map<string, Rates>();
+  await Promise.all(
+    [...meters].map(async ([url, meter]) => {
+      const read = await meter.read(url, authorization(apiKey), METRICS_TIMEOUT_MS);
+      if (read !== undefined) rates.set(url, read);
+    }),
+  );
+  return rates;
 }
 
 function liveUrls(cluster: ClusterAnswer): string[] {

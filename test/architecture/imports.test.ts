@@ -17,7 +17,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   adapters: ['index'],
   // The console imports only types of the client. Its page loads the code from the node.
   console: ['client', 'wire'],
-  cli: ['wire', 'config', 'client', 'core', 'index', 'node'],
+  cli: ['wire', 'config', 'client', 'console', 'core', 'index', 'node'],
   build: [],
 };
 

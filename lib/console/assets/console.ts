@@ -5,13 +5,15 @@
 import { type Cluster, countOf, isLive, type ListedNode } from './cluster.js';
 import { type HealthNote, healthOf } from './health.js';
 import { apiHeaders, apiKey, startKeyForm } from './key.js';
-import { readRates } from './rates.js';
+import { RateMeter } from './rates.js';
 import { textElement } from './text.js';
 import { startViewer } from './viewer.js';
 
 const REFRESH_INTERVAL_MS = 1_000;
+const TIMEOUT_MS = 5_000;
 const COLOURS = 8;
 
+const meter = new RateMeter();
 const byId = (id: string): HTMLElement => document.getElementById(id)!;
 
 async function refresh(): Promise<void> {
@@ -20,7 +22,7 @@ async function refresh(): Promise<void> {
     return [{ level: 'bad', title: 'This node does not answer', advice }];
   });
   showHealth(notes);
-  const rates = await readRates();
+  const rates = await meter.read('', apiHeaders(), TIMEOUT_MS);
   byId('figure-published').textContent = rates ? format(rates.published) : '–';
   byId('figure-delivered').textContent = rates ? format(rates.delivered) : '–';
 }
@@ -29,7 +31,7 @@ async function refresh(): Promise<void> {
 async function load(): Promise<HealthNote[]> {
   let isStale = true;
   try {
-    const answer = await fetch('/v1/cluster', { headers: apiHeaders(), signal: AbortSignal.timeout(5_000) });
+    const answer = await fetch('/v1/cluster', { headers: apiHeaders(), signal: AbortSignal.timeout(TIMEOUT_MS) });
     byId('key').hidden = answer.status !== 401 && answer.status !== 403;
     if (!byId('key').hidden) {
       const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';

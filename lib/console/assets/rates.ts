@@ -1,57 +1,40 @@
-/** Computes rates of this node from two readings of its `/metrics`. */
-import { apiHeaders } from './key.js';
+/** Computes the message rates of a node from two readings of its `/metrics`, for the console and for `halod top`. */
 
 /** Messages per second. */
 export interface Rates {
+  /** Those that the node receives for publishing. */
   readonly published: number;
+  /** Those that it writes to clients' connections. */
   readonly delivered: number;
 }
 
-const COUNTERS = { published: 'halod_published_total', delivered: 'halod_delivered_total' } as const;
+export class RateMeter {
+  /** Totals since the node started. */
+  #last: { readonly atMs: number; readonly published: number; readonly delivered: number } | undefined;
 
-/** Totals since the node started. */
-interface Reading {
-  readonly atMs: number;
-  readonly published: number;
-  readonly delivered: number;
-}
+  /** The rates since the last reading; undefined if there was none, or if the metrics cannot be read. */
+  async read(nodeUrl: string, headers: Record<string, string>, timeoutMs: number): Promise<Rates | undefined> {
+    const metrics = await fetch(`${nodeUrl}/metrics`, { headers, signal: AbortSignal.timeout(timeoutMs) })
+      .then((answer) => (answer.ok ? answer.text() : undefined))
+      .catch(() => undefined);
+    return metrics === undefined ? undefined : this.update(metrics, performance.now());
+  }
 
-let lastReading: Reading | undefined;
-
-/** undefined at the first call, at the first after a restart of the node, and if the metrics cannot be read. */
-export async function readRates(): Promise<Rates | undefined> {
-  try {
-    const answer = await fetch('/metrics', { headers: apiHeaders(), signal: AbortSignal.timeout(5_000) });
-    if (!answer.ok) return undefined;
-    const text = await answer.text();
-    const reading: Reading = {
-      atMs: performance.now(),
-      published: counter(text, COUNTERS.published),
-      delivered: counter(text, COUNTERS.delivered),
-    };
-    const previous = lastReading;
-    lastReading = reading;
-    return previous && ratesBetween(previous, reading);
-  } catch {
-    return undefined;
+  update(metrics: string, atMs: number): Rates | undefined {
+    const previous = this.#last;
+    const published = counterTotal(metrics, 'halod_published_total');
+    const delivered = counterTotal(metrics, 'halod_delivered_total');
+    this.#last = { atMs, published, delivered };
+    if (previous === undefined) return undefined;
+    // a node that has restarted counts from 0 again; its rate is then 0, not negative
+    const rate = (from: number, to: number): number => Math.max(0, (1_000 * (to - from)) / (atMs - previous.atMs));
+    return { published: rate(previous.published, published), delivered: rate(previous.delivered, delivered) };
   }
 }
 
-/** Sum of a counter over all its labels, in Prometheus text; NaN if it is missing. */
-export function counter(metrics: string, name: string): number {
-  let sum = Number.NaN;
-  for (const line of metrics.split('\n')) {
-    if (!line.startsWith(name)) continue;
-    const match = /^(?:\{[^}]*\})? (\S+)/.exec(line.slice(name.length));
-    if (match) sum = (Number.isNaN(sum) ? 0 : sum) + Number(match[1]);
-  }
+/** Sums a counter over all values of its labels, in Prometheus text. */
+function counterTotal(metrics: string, name: string): number {
+  let sum = 0;
+  for (const [, value] of metrics.matchAll(new RegExp(`^${name}(?:\\{[^}]*\\})? (\\S+)`, 'gm'))) sum += Number(value);
   return sum;
-}
-
-/** undefined if a counter fell, because the node has restarted. */
-function ratesBetween(previous: Reading, reading: Reading): Rates | undefined {
-  const seconds = (reading.atMs - previous.atMs) / 1_000;
-  const published = (reading.published - previous.published) / seconds;
-  const delivered = (reading.delivered - previous.delivered) / seconds;
-  return published >= 0 && delivered >= 0 ? { published, delivered } : undefined;
 }
