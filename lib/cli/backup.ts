@@ -2,16 +2,17 @@
  * `halod backup`: writes the history of every node to one file, in the format of a node's data directory. A message that several
  * nodes hold appears several times. That is harmless: duplicates are merged when the file is read.
  */
+
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { isLive } from '../core/membership/types.js';
 import { NewerFormatError, parseHeader } from '../node/store/header.js';
 import { filterHeader } from '../node/store/records.js';
 import { CommandError, EXIT } from './failure.js';
 import { formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, getCluster, nodeUrl, openStream } from './request.js';
-import { isLive } from './status.js';
 
 export async function runBackup(file: string, options: CommonOptions): Promise<number> {
   const { nodes, self } = await getCluster(options);

@@ -1,21 +1,13 @@
 /** `halod locate`: shows which nodes own a channel and hold its copies, from the table of the node that is asked. */
+import type { ChannelLocation } from '../core/api.js';
 import { checkArgument } from './arguments.js';
 import { EXIT } from './failure.js';
 import { colour, escaped, printJson, printLine } from './output.js';
 import { type CommonOptions, call, pathOf } from './request.js';
 
-export interface LocateAnswer {
-  readonly channel: string;
-  readonly slot: number;
-  readonly iteration: string;
-  readonly owner: { readonly id: string; readonly url: string };
-  /** The nodes that hold the slot's other copies, without the owner. */
-  readonly copies: readonly { readonly id: string; readonly url: string }[];
-}
-
 export async function runLocate(channel: string, options: CommonOptions): Promise<number> {
   checkArgument('channel', channel);
-  const answer = await call<LocateAnswer>(options, pathOf('locate', channel));
+  const answer = await call<ChannelLocation>(options, pathOf('locate', channel));
   if (options.json) {
     printJson(answer);
     return EXIT.done;

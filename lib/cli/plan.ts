@@ -2,15 +2,15 @@
  * `halod plan`: shows what a change of the cluster would move. The table is a pure function of the members, so this command
  * asks a node for the members and computes the new table itself.
  */
+
 import { DEFAULTS } from '../config/options.js';
+import { isLive } from '../core/membership/types.js';
 import { type ChangePlan, type PlannedChange, planChange } from '../core/table/plan.js';
 import type { TableMember } from '../core/table/types.js';
-import type { NodeId } from '../wire/ids.js';
 import { LIMITS } from '../wire/limits.js';
 import { EXIT, UsageError } from './failure.js';
 import { colour, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';
-import { isLive } from './status.js';
 
 interface PlanOptions extends CommonOptions {
   readonly add?: number;
@@ -51,7 +51,7 @@ export async function runPlan(options: PlanOptions): Promise<number> {
 async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promise<ReadonlyMap<string, NodeFigures>> {
   const figures = new Map<string, NodeFigures>();
   const defaults = { moveRate: cluster.moveRate ?? DEFAULTS.moveRate, historyBytes: cluster.historyBytes ?? 0 };
-  const live = cluster.nodes.filter((node) => isLive(node));
+  const live = cluster.nodes.filter(isLive);
   await Promise.all(
     live.map(async ({ id, url }) => {
       const answer = id === cluster.self ? cluster : await getCluster({ ...options, node: url }).catch(() => undefined);
@@ -70,12 +70,12 @@ async function fetchFigures(cluster: ClusterAnswer, options: PlanOptions): Promi
 function membersOf(cluster: ClusterAnswer): TableMember[] {
   return cluster.nodes
     .filter(({ state }) => state === 'alive' || state === 'suspect' || state === 'draining' || state === 'failed')
-    .map(({ id, weight, zone, state }) => ({ id: id as NodeId, weight, zone, live: state !== 'failed' }));
+    .map(({ id, weight, zone, state }) => ({ id, weight, zone, live: state !== 'failed' }));
 }
 
 function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterAnswer): PlannedChange[] {
   const removed = remove.map((text) => findNode(text, cluster, '--remove'));
-  const changes: PlannedChange[] = removed.map(({ id }) => ({ kind: 'remove', id: id as NodeId }));
+  const changes: PlannedChange[] = removed.map(({ id }) => ({ kind: 'remove', id }));
   const changedIds = new Set(removed.map(({ id }) => id));
   if (changedIds.size < removed.length) throw new UsageError('--remove: a node can leave only once');
   if (add === undefined && cluster.nodes.every((node) => !isLive(node) || changedIds.has(node.id)))
@@ -88,7 +88,7 @@ function readChanges({ add, remove, weight }: PlanOptions, cluster: ClusterAnswe
     const { id } = findNode(match[1]!, cluster, '--weight');
     if (changedIds.has(id)) throw new UsageError(`--weight: ${id} is named by another change`);
     changedIds.add(id);
-    changes.push({ kind: 'weight', id: id as NodeId, weight: number });
+    changes.push({ kind: 'weight', id, weight: number });
   }
   const nodeCount = cluster.nodes.length;
   if (add !== undefined && nodeCount + add > LIMITS.membersMax)

@@ -2,25 +2,17 @@
 
 import { randomUUID } from 'node:crypto';
 import { LineDecoder } from '../config/text.js';
+import type { PublishedResult } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { LIMITS } from '../wire/limits.js';
 import { checkSize } from '../wire/payload.js';
 import { ceilingMs } from '../wire/retry.js';
 import { checkArgument, checkEncoding } from './arguments.js';
-import { CommandError, EXIT, UsageError } from './failure.js';
+import { CommandError, EXIT, type Failure, UsageError } from './failure.js';
 import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
-export interface StoredMessage {
-  readonly id: string;
-  readonly channel: string;
-  readonly position: string;
-  readonly copies: number;
-}
-
-type Outcome =
-  | StoredMessage
-  | { readonly error: { readonly code: string; readonly message: string; readonly retry: boolean } };
+type Outcome = PublishedResult | { readonly error: Pick<Failure, 'code' | 'message' | 'retry'> };
 
 type PublishOptions = CommonOptions & { readonly id?: string; readonly text?: true; readonly end?: true };
 
@@ -35,7 +27,7 @@ export async function runPublish(channel: string, data: string, options: Publish
   if (data === '-') return publishLines(channel, options);
   checkEncoding('the data', data);
   if (!options.text && isBrokenJson(data)) note('the data is not valid JSON, so it is sent as text');
-  const published = await postWithRetries<StoredMessage>(messageOf(channel, data, options), options);
+  const published = await postWithRetries<PublishedResult>(messageOf(channel, data, options), options);
   if (options.json) printJson(published);
   else
     printLine(
@@ -154,7 +146,7 @@ async function publishAlone(message: string, options: PublishOptions): Promise<O
   try {
     // a node closes the connection while such a body is still being sent, so its answer might not arrive
     checkSize(message, 'the line', LIMITS.clientFrameBytesMax);
-    return await postWithRetries<StoredMessage>(message, options);
+    return await postWithRetries<PublishedResult>(message, options);
   } catch (error) {
     if (!(error instanceof CommandError || error instanceof HalodError)) throw error;
     return { error: { code: error.code, message: error.message, retry: error.retry } };

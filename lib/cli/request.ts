@@ -1,7 +1,7 @@
 /** Calls to a node's HTTP interface. Each failed call throws a CommandError. */
 
 import { nodeUrlOf } from '../config/node-url.js';
-import type { WantedNodes } from '../core/scaling/cluster-load.js';
+import type { ClusterInfo, NodeInfo } from '../core/api.js';
 import { targetOf } from '../wire/names.js';
 import { CommandError, UsageError } from './failure.js';
 
@@ -17,38 +17,15 @@ export interface CommonOptions extends NodeTarget {
   readonly json?: true;
 }
 
-export interface ClusterNode {
-  readonly id: string;
-  /** Rises with each start of the node. Older versions leave it out. */
-  readonly generation?: number;
-  readonly url: string;
-  readonly state: string;
-  readonly weight: number;
-  readonly zone: string;
-  readonly slots: number;
-  /** -1 if the node has not reported them yet. */
-  readonly connections: number;
-  readonly version: string;
-}
+/** `T` as any release answers it: older ones leave out the fields `Newer`. */
+type OfAnyRelease<T, Newer extends keyof T> = Omit<T, Newer> & Partial<Pick<T, Newer>>;
+
+export type ClusterNode = OfAnyRelease<NodeInfo, 'generation' | 'boot'>;
 
 /** The answer of `GET /v1/cluster`. */
-export interface ClusterAnswer {
-  readonly cluster: string;
-  readonly iteration: string;
-  readonly slots: number;
-  readonly copies: number;
-  readonly acks?: number;
-  /** The id of the node that answers. */
-  readonly self: string;
-  /** Clients per second that other nodes may move to `self`. Older versions leave it out. */
-  readonly moveRate?: number;
-  /** Size of the history that `self` holds. Older versions leave it out. */
-  readonly historyBytes?: number;
+export interface ClusterAnswer
+  extends OfAnyRelease<Omit<ClusterInfo, 'nodes'>, 'acks' | 'moveRate' | 'historyBytes' | 'wanted'> {
   readonly nodes: readonly ClusterNode[];
-  /** owners[slot] is an index into `nodes`, or -1 if no node owns the slot. */
-  readonly owners: readonly number[];
-  /** How many nodes the cluster needs. Older versions leave it out. */
-  readonly wanted?: WantedNodes;
 }
 
 /** Longer than the 10 s after which a node itself answers a publish with `timeout`, so that its answer still arrives. */

@@ -1,6 +1,7 @@
 /** `halod status`: shows the nodes of a cluster, as one of them sees it. */
 
 import type { Rates } from '../console/assets/rates.js';
+import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import { EXIT } from './failure.js';
 import { colour, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
@@ -26,7 +27,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const nodes = cluster.nodes
     .map((node, i) => ({ ...node, colour: nodeColour(i) }))
     .filter(({ state }) => state !== 'left');
-  const live = nodes.filter((node) => isLive(node));
+  const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + Math.max(0, node.connections), 0);
   return [
     `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'} live, ${formatCount(clients)} ${clients === 1 ? 'client' : 'clients'}, ${formatCount(slots)} slots, ${copies} copies, iteration ${iteration}`,
@@ -103,10 +104,6 @@ function rateCells(rates: Rates | undefined): string[] {
 
 export function nodeColour(index: number) {
   return NODE_COLOURS[index % NODE_COLOURS.length]!;
-}
-
-export function isLive(node: ClusterNode): boolean {
-  return node.state === 'alive' || node.state === 'draining' || node.state === 'suspect' || node.state === 'joining';
 }
 
 function stateColour(node: ClusterNode) {

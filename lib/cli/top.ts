@@ -1,11 +1,13 @@
 /** `halod top`: shows a cluster in the terminal and refreshes it until Ctrl-C; with --json it prints one line per refresh. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { RateMeter, type Rates } from '../console/assets/rates.js';
+import { isLive } from '../core/membership/types.js';
 import { readDurationMs } from './duration.js';
 import { CommandError, EXIT } from './failure.js';
 import { colour, plain, printJson } from './output.js';
 import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
-import { formatStatus, isLive } from './status.js';
+import { formatStatus } from './status.js';
 
 /** Terminal escape codes. The first two also hide and show the cursor. */
 const ENTER_SCREEN = '\u001b[?1049h\u001b[?25l';
@@ -98,5 +100,5 @@ async function readRates(
 }
 
 function liveUrls(cluster: ClusterAnswer): string[] {
-  return cluster.nodes.filter((node) => isLive(node)).map((node) => node.url);
+  return cluster.nodes.filter(isLive).map((node) => node.url);
 }

@@ -4,13 +4,14 @@
  */
 
 import { type Client, connect } from '../client/index.js';
+import type { ChannelLocation } from '../core/api.js';
+import { isLive } from '../core/membership/types.js';
+import type { PublishedResult } from '../wire/client.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
-import type { LocateAnswer } from './locate.js';
 import { colour, escaped, formatCount, formatTable, note, printJson, printLine } from './output.js';
-import { messageOf, type StoredMessage } from './publish.js';
+import { messageOf } from './publish.js';
 import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request.js';
-import { isLive } from './status.js';
 
 /** A node that has not delivered the message after this time is shown as "not delivered". */
 const DELIVERY_TIMEOUT_MS = 5_000;
@@ -27,7 +28,7 @@ interface Reader {
 export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<number> {
   checkArgument('channel', channel);
   checkEncoding('the data', data ?? '');
-  const location = await call<LocateAnswer>(options, pathOf('locate', channel));
+  const location = await call<ChannelLocation>(options, pathOf('locate', channel));
   let onArrival = (_id: string): void => {};
   const readers = await openReaders(location, options, (id) => onArrival(id));
   try {
@@ -37,7 +38,7 @@ export async function runTrace(channel: string, data: string | undefined, option
     if (data === undefined) note(`waiting for the next message of ${escaped(channel)}`);
     const startedAt = performance.now();
     const published =
-      data === undefined ? null : await call<StoredMessage>(options, '/v1/publish', messageOf(channel, data, {}));
+      data === undefined ? null : await call<PublishedResult>(options, '/v1/publish', messageOf(channel, data, {}));
     const storedAt = performance.now();
     const id = published?.id ?? (await firstArrivedId);
     await untilAllArrived(readers, id, (check) => {
@@ -61,7 +62,7 @@ export async function runTrace(channel: string, data: string | undefined, option
 
 /** Connects a reader to each node. */
 async function openReaders(
-  location: LocateAnswer,
+  location: ChannelLocation,
   options: CommonOptions,
   notify: (id: string) => void,
 ): Promise<Reader[]> {
@@ -111,7 +112,7 @@ interface Delivery {
 }
 
 function show(
-  location: LocateAnswer,
+  location: ChannelLocation,
   id: string,
   stored: { copies: number; ms: number } | null,
   delivered: Delivery[],

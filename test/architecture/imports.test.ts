@@ -15,8 +15,8 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   index: ['wire', 'core', 'config', 'node'],
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
-  // The console imports only types of the client. Its page loads the code from the node.
-  console: ['client', 'wire'],
+  // The console imports only types. Its page loads the client's code from the node.
+  console: ['client', 'core', 'wire'],
   cli: ['wire', 'config', 'client', 'console', 'core', 'index', 'node'],
   build: [],
 };

@@ -1,11 +1,13 @@
 /** What `halod status` and `halod top` show about nodes that are gone. */
+
 import test from 'ava';
 import { plain } from '../../lib/cli/output.js';
 import type { ClusterAnswer, ClusterNode } from '../../lib/cli/request.js';
 import { formatStatus } from '../../lib/cli/status.js';
+import type { NodeId } from '../../lib/wire/ids.js';
 
-function node(id: string, state: string, connections: number): ClusterNode {
-  return { id, url: `http://${id}`, state, weight: 1, zone: '', slots: 8, connections, version: '1' };
+function node(id: string, state: ClusterNode['state'], connections: number): ClusterNode {
+  return { id: id as NodeId, url: `http://${id}`, state, weight: 1, zone: '', slots: 8, connections, version: '1' };
 }
 
 test('clients of a dead node do not count, and a node that has left is not listed', (t) => {
@@ -15,7 +17,7 @@ test('clients of a dead node do not count, and a node that has left is not liste
     iteration: 'i',
     slots: 24,
     copies: 2,
-    self: 'here',
+    self: 'here' as NodeId,
     nodes,
     owners: [],
   };

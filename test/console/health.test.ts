@@ -1,18 +1,28 @@
 /** What the console says first about a cluster. */
+
 import test from 'ava';
-import type { Cluster, ListedNode } from '../../lib/console/assets/cluster.js';
 import { healthOf } from '../../lib/console/assets/health.js';
+import type { ClusterInfo, NodeInfo } from '../../lib/core/api.js';
 
 /** Each node is alive and owns 100 of the slots, unless its entry says otherwise. */
-function clusterOf(given: readonly Partial<ListedNode>[], slots: number, needed = 1): Cluster {
+function clusterOf(given: readonly Partial<NodeInfo>[], slots: number, needed = 1): ClusterInfo {
   const usual = { generation: 1, state: 'alive', weight: 1, zone: '', slots: 100, connections: 0, version: '1.0.0' };
   const nodes = given.map((node, index) => ({ ...usual, id: `n${index}`, url: `http://n${index}`, ...node }));
   const load = { nodes: needed, why: 'too many clients' };
-  return { cluster: 'shop', iteration: 'a', slots, copies: 3, acks: 2, self: 'n0', nodes, wanted: { ...load, load } };
+  return {
+    cluster: 'shop',
+    iteration: 'a',
+    slots,
+    copies: 3,
+    acks: 2,
+    self: 'n0',
+    nodes,
+    wanted: { ...load, load },
+  } as unknown as ClusterInfo;
 }
 
-const FAILED = { state: 'failed', slots: 0 };
-const CASES: readonly [situation: string, Cluster, says: RegExp][] = [
+const FAILED = { state: 'failed', slots: 0 } as const;
+const CASES: readonly [situation: string, ClusterInfo, says: RegExp][] = [
   ['all is well', clusterOf([{}, {}, {}, { state: 'left', slots: 0 }], 300), /^good Healthy: 3 nodes up/],
   ['it has one node', clusterOf([{}], 100), /^warn .*without copies: .*start 2 more nodes/],
   ['a node has failed', clusterOf([{}, {}, FAILED], 200), /^bad 1 node failed: Restart .*http:\/\/n2.*taken over/],

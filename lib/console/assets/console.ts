@@ -2,7 +2,8 @@
  * The web console of a node: the health and nodes of the cluster, message rates, and a live view of any channel.
  * It only uses public interfaces: `GET /v1/cluster`, `/metrics` and halod/client. Text is never inserted as HTML.
  */
-import { type Cluster, countOf, isLive, type ListedNode } from './cluster.js';
+import type { ClusterInfo, NodeInfo } from '../../core/api.js';
+import { countOf, isLive } from './cluster.js';
 import { type HealthNote, healthOf } from './health.js';
 import { apiHeaders, apiKey, startKeyForm } from './key.js';
 import { RateMeter } from './rates.js';
@@ -38,7 +39,7 @@ async function load(): Promise<HealthNote[]> {
       return [{ level: 'warn', title, advice: 'Enter the value of --api-key. It is kept until you close this tab.' }];
     }
     if (!answer.ok) throw new Error(await reasonOf(answer));
-    const cluster = (await answer.json()) as Cluster;
+    const cluster = (await answer.json()) as ClusterInfo;
     show(cluster);
     isStale = false;
     return healthOf(cluster);
@@ -61,7 +62,7 @@ function showHealth(notes: readonly HealthNote[]): void {
   list.replaceChildren(...items);
 }
 
-function show({ cluster: name, nodes, slots, copies, iteration, self, wanted }: Cluster): void {
+function show({ cluster: name, nodes, slots, copies, iteration, self, wanted }: ClusterInfo): void {
   // nodes get their colours in the order of their start, as in the demo
   const members = [...nodes]
     .sort((a, b) => a.generation - b.generation)
@@ -84,7 +85,7 @@ function patch(colour: string, width = ''): HTMLElement {
   return element;
 }
 
-function row(node: ListedNode, colour: string, slots: number, isSelf: boolean): HTMLTableRowElement {
+function row(node: NodeInfo, colour: string, slots: number, isSelf: boolean): HTMLTableRowElement {
   const id = textElement('td', node.id, 'id');
   id.prepend(patch(colour));
   if (isSelf) id.append(textElement('small', ' this node', 'quiet'));
@@ -115,7 +116,7 @@ function fact(label: string, text: string): HTMLElement {
 }
 
 /** Empty for a dead node. */
-function clientsOf(node: ListedNode): string {
+function clientsOf(node: NodeInfo): string {
   if (!isLive(node)) return '';
   return node.connections < 0 ? '?' : format(node.connections);
 }

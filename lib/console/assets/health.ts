@@ -1,5 +1,6 @@
 /** Says whether a cluster is healthy and, if not, what its operator should do. */
-import { type Cluster, countOf, isLive } from './cluster.js';
+import type { ClusterInfo } from '../../core/api.js';
+import { countOf, isLive } from './cluster.js';
 
 export interface HealthNote {
   readonly level: 'good' | 'warn' | 'bad';
@@ -11,7 +12,7 @@ export interface HealthNote {
 const NAMED_MAX = 3;
 
 /** At least one note, the most urgent first. */
-export function healthOf(cluster: Cluster): HealthNote[] {
+export function healthOf(cluster: ClusterInfo): HealthNote[] {
   const notes = [...outages(cluster), ...risks(cluster)];
   if (notes.length > 0) return notes;
   const live = cluster.nodes.filter(isLive).length;
@@ -21,7 +22,7 @@ export function healthOf(cluster: Cluster): HealthNote[] {
   ];
 }
 
-function* outages({ nodes, slots, copies, acks }: Cluster): Generator<HealthNote> {
+function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<HealthNote> {
   const live = nodes.filter(isLive);
   const failed = nodes.filter(({ state }) => state === 'failed');
   const unowned = slots - live.reduce((sum, node) => sum + node.slots, 0);
@@ -44,7 +45,7 @@ function* outages({ nodes, slots, copies, acks }: Cluster): Generator<HealthNote
   }
 }
 
-function* risks({ nodes, copies, wanted }: Cluster): Generator<HealthNote> {
+function* risks({ nodes, copies, wanted }: ClusterInfo): Generator<HealthNote> {
   const live = nodes.filter(isLive);
   const inState = (state: string) => nodes.filter((node) => node.state === state);
   const warn = (title: string, advice: string): HealthNote => ({ level: 'warn', title, advice });
@@ -73,7 +74,7 @@ function* risks({ nodes, copies, wanted }: Cluster): Generator<HealthNote> {
     yield warn(`Mixed versions: ${versions.join(', ')}`, 'Finish the upgrade, one node at a time.');
 }
 
-function addressesOf(nodes: Cluster['nodes']): string {
+function addressesOf(nodes: ClusterInfo['nodes']): string {
   const named = nodes.slice(0, NAMED_MAX).map(({ url }) => url);
   return named.join(', ') + (nodes.length > NAMED_MAX ? ` and ${nodes.length - NAMED_MAX} more` : '');
 }
