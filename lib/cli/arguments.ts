@@ -1,4 +1,7 @@
-/** Checks names and texts on the command line, before anything is sent. */
+/** Checks names, texts and durations on the command line, before anything is sent. */
+
+import { DAY } from '../config/kinds.js';
+import { readValue } from '../config/values.js';
 import { HalodError } from '../wire/errors.js';
 import { checkChannel, checkId, checkUser } from '../wire/names.js';
 import { UsageError } from './failure.js';
@@ -21,4 +24,9 @@ export function checkArgument(kind: keyof typeof CHECKS, name: string, flag = ''
 export function checkEncoding(what: string, text: string): void {
   if (!text.includes('\ufffd')) return;
   throw new UsageError(`${what} contains U+FFFD, which stands for bytes that are not UTF-8; set the terminal to UTF-8`);
+}
+
+/** Reads a duration such as `90s`. The maximum is ten years. @throws OptionError */
+export function readDurationMs(flag: string, text: string, minMs = 1): number {
+  return readValue({ kind: { type: 'duration', minMs, maxMs: 3_650 * DAY } }, text, flag) as number;
 }

@@ -1,6 +1,7 @@
 /** `halod drain`: asks a node to leave, and waits until it has left and its ports and its directory are free. */
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError, EXIT } from './failure.js';
 import { colour, note, printJson, printLine } from './output.js';
 import {
@@ -35,7 +36,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   if (!options.json) note(`${url} is draining: it hands over ${nodeBefore?.slots ?? 0} slots and moves its clients`);
   let reportedSlots = -1;
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, STATE_POLL_INTERVAL_MS));
+    await pause(STATE_POLL_INTERVAL_MS);
     const node = findNode(await getClusterIfUp(options), id);
     if (!node || node.state === 'left') break;
     // the generation rises with each start, so a supervisor has already started the node again

@@ -40,45 +40,28 @@ export interface Failure {
 }
 
 export function describeFailure(error: unknown): Failure {
-  if (error instanceof UsageError)
-    return { exitCode: EXIT.usage, code: error.code, message: error.message, retry: false };
-  if (error instanceof CommandError || error instanceof HalodError) {
-    const lacksKey = error.code === 'unauthorized' && /API key(?: or a token is missing)?$/.test(error.message);
-    const message = lacksKey
-      ? `${error.message}; give it with --api-key, --api-key-file or HALOD_API_KEY`
-      : error.message;
-    return { exitCode: EXIT.failed, code: error.code, message, retry: error.retry };
-  }
-  if (!(error instanceof Error))
-    return { exitCode: EXIT.failed, code: 'internal', message: String(error), retry: false };
-  const code = (error as { code?: unknown }).code;
-  switch (code) {
-    case 'bad-option':
-      return { exitCode: EXIT.usage, code, message: error.message, retry: false };
-    case 'EADDRINUSE':
-      return {
-        exitCode: EXIT.usage,
-        code: 'port-taken',
-        message: `${addressOf(error)} is already in use; choose another port`,
-        retry: false,
-      };
-    case 'history-failed':
-      return { exitCode: EXIT.failed, code, message: error.message, retry: false };
-    case 'EACCES':
-    case 'EADDRNOTAVAIL':
-      return { exitCode: EXIT.usage, code: 'bad-address', message: error.message, retry: false };
-  }
-  // Codes of lower-case words and dashes come from halod itself. All that are not handled above mean that an argument is wrong.
-  if (typeof code === 'string' && /^[a-z][a-z-]*$/.test(code)) {
-    return { exitCode: EXIT.usage, code, message: error.message, retry: false };
-  }
-  return {
+  const usage = (code: string, message: string): Failure => ({ exitCode: EXIT.usage, code, message, retry: false });
+  const failed = (code: string, message: string, retry = false): Failure => ({
     exitCode: EXIT.failed,
-    code: typeof code === 'string' ? code : 'internal',
-    message: error.message,
-    retry: false,
-    stack: error.stack,
-  };
+    code,
+    message,
+    retry,
+  });
+  if (!(error instanceof Error)) return failed('internal', String(error));
+  const { message } = error;
+  if (error instanceof UsageError) return usage(error.code, message);
+  if (error instanceof CommandError || error instanceof HalodError) {
+    const lacksKey = error.code === 'unauthorized' && /API key(?: or a token is missing)?$/.test(message);
+    const advice = lacksKey ? '; give it with --api-key, --api-key-file or HALOD_API_KEY' : '';
+    return failed(error.code, message + advice, error.retry);
+  }
+  const code = 'code' in error && typeof error.code === 'string' ? error.code : undefined;
+  if (code === 'EADDRINUSE') return usage('port-taken', `${addressOf(error)} is already in use; choose another port`);
+  if (code === 'EACCES' || code === 'EADDRNOTAVAIL') return usage('bad-address', message);
+  if (code === 'history-failed') return failed(code, message);
+  // Codes of lower-case words and dashes come from halod itself. All that are not handled above mean that an argument is wrong.
+  if (code !== undefined && /^[a-z][a-z-]*$/.test(code)) return usage(code, message);
+  return { ...failed(code ?? 'internal', message), stack: error.stack };
 }
 
 function addressOf(error: Error): string {

@@ -93,3 +93,8 @@ export function plain(text: string): string {
 export function formatCount(n: number): string {
   return n.toLocaleString('en-US');
 }
+
+/** `1 node`, `2 nodes`. */
+export function countOf(n: number, word: string): string {
+  return `${formatCount(n)} ${word}${n === 1 ? '' : 's'}`;
+}

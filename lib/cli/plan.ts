@@ -9,7 +9,7 @@ import { type ChangePlan, type PlannedChange, planChange } from '../core/table/p
 import type { TableMember } from '../core/table/types.js';
 import { LIMITS } from '../wire/limits.js';
 import { EXIT, UsageError } from './failure.js';
-import { colour, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';
 
 interface PlanOptions extends CommonOptions {
@@ -190,7 +190,7 @@ function formatPlan(
 function describe(change: PlannedChange): string {
   switch (change.kind) {
     case 'add':
-      return change.count === 1 ? 'add 1 node' : `add ${change.count} nodes`;
+      return `add ${countOf(change.count, 'node')}`;
     case 'remove':
       return `remove node ${change.id}`;
     case 'weight':

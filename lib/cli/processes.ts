@@ -42,7 +42,8 @@ const READY_TIMEOUT_MS = 30_000;
 /** How many of the last lines of stderr are kept, for the error if a node does not start. */
 const LOG_LINES_KEPT = 10;
 
-const MAIN = fileURLToPath(new URL('./main.js', import.meta.url));
+/** The file of the `halod` command. */
+export const MAIN = fileURLToPath(new URL('./main.js', import.meta.url));
 
 const children = new Set<ChildProcess>();
 process.once('exit', killChildren);

@@ -1,6 +1,7 @@
 /** `halod publish`: publishes one message, or each line of standard input as a message, and waits until all are stored. */
 
 import { randomUUID } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import { LineDecoder } from '../config/text.js';
 import type { PublishedResult } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
@@ -9,7 +10,7 @@ import { checkSize } from '../wire/payload.js';
 import { ceilingMs } from '../wire/retry.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, type Failure, UsageError } from './failure.js';
-import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
 type Outcome = PublishedResult | { readonly error: Pick<Failure, 'code' | 'message' | 'retry'> };
@@ -31,7 +32,7 @@ export async function runPublish(channel: string, data: string, options: Publish
   if (options.json) printJson(published);
   else
     printLine(
-      `${colour('green', 'stored')} on ${formatCount(published.copies)} ${published.copies === 1 ? 'node' : 'nodes'}, id ${escaped(published.id)}, position ${published.position}`,
+      `${colour('green', 'stored')} on ${countOf(published.copies, 'node')}, id ${escaped(published.id)}, position ${published.position}`,
     );
   return EXIT.done;
 }
@@ -151,8 +152,4 @@ async function publishAlone(message: string, options: PublishOptions): Promise<O
     if (!(error instanceof CommandError || error instanceof HalodError)) throw error;
     return { error: { code: error.code, message: error.message, retry: error.retry } };
   }
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }

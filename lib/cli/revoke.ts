@@ -4,7 +4,7 @@ import { readTime } from '../config/time.js';
 import type { RevokeResult } from '../node/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
-import { escaped, formatCount, printJson, printLine } from './output.js';
+import { countOf, escaped, formatCount, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
 export function runDisconnect(user: string, options: CommonOptions): Promise<number> {
@@ -15,8 +15,7 @@ export function runDisconnect(user: string, options: CommonOptions): Promise<num
 export function runKick(user: string, channel: string, options: CommonOptions & { for?: string }): Promise<number> {
   checkArgument('channel', channel);
   checkArgument('user', user);
-  const duration = options.for === undefined ? {} : { for: options.for };
-  return postAndReport(options, '/v1/kick', { user, channel, ...duration }, `${user} was kicked from ${channel}`);
+  return postAndReport(options, '/v1/kick', { user, channel, for: options.for }, `${user} was kicked from ${channel}`);
 }
 
 interface RevokeOptions extends CommonOptions {
@@ -35,13 +34,8 @@ export function runRevoke(options: RevokeOptions): Promise<number> {
   checkArgument('user', user ?? '', '--user');
   checkEncoding('--id', id ?? '');
   const time = before === undefined ? undefined : readBefore(before);
-  const body = {
-    ...(id === undefined ? {} : { id }),
-    ...(user === undefined ? {} : { user }),
-    ...(time === undefined ? {} : { before: time }),
-  };
   const tokens = time === undefined ? 'the tokens' : `tokens issued until ${time}`;
-  return postAndReport(options, '/v1/revoke', body, `${tokens} are revoked`);
+  return postAndReport(options, '/v1/revoke', { id, user, before: time }, `${tokens} are revoked`);
 }
 
 /** Read here and sent in ISO 8601, because older nodes guess what other forms mean. */
@@ -58,7 +52,7 @@ async function postAndReport(options: CommonOptions, path: string, body: object,
   const result = await call<RevokeResult>(options, path, body);
   const { nodes, missing } = result;
   if (options.json) printJson(result);
-  else printLine(`${escaped(success)} on ${formatCount(nodes)} ${nodes === 1 ? 'node' : 'nodes'}`);
+  else printLine(`${escaped(success)} on ${countOf(nodes, 'node')}`);
   if (missing === 0) return EXIT.done;
   throw new CommandError(
     'unconfirmed',

@@ -4,7 +4,7 @@ import type { Rates } from '../console/assets/rates.js';
 import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import { EXIT } from './failure.js';
-import { colour, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
@@ -30,7 +30,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + Math.max(0, node.connections), 0);
   return [
-    `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${nodes.length} ${nodes.length === 1 ? 'node' : 'nodes'} live, ${formatCount(clients)} ${clients === 1 ? 'client' : 'clients'}, ${formatCount(slots)} slots, ${copies} copies, iteration ${iteration}`,
+    `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} copies, iteration ${iteration}`,
     ...(cluster.wanted ? [formatWanted(cluster.wanted)] : []),
     '',
     shareBar(cluster, BAR_COLUMNS),
@@ -75,7 +75,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
 function formatWanted({ nodes, why, moves }: WantedNodes): string {
   const change =
     moves === 0 ? '' : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (halod plan)`;
-  return `${formatCount(nodes)} ${nodes === 1 ? 'node' : 'nodes'} wanted: ${escaped(why)}${change}`;
+  return `${countOf(nodes, 'node')} wanted: ${escaped(why)}${change}`;
 }
 
 /** The nodes' shares of the slots as one line, each in the colour of its node. Slots without an owner are dots. */

@@ -3,8 +3,7 @@ import { decodeJwt } from 'jose';
 import { DEFAULTS } from '../config/options.js';
 import { readSecretsFile } from '../config/typed.js';
 import { createToken } from '../node/auth/create-token.js';
-import { checkArgument } from './arguments.js';
-import { readDurationMs } from './duration.js';
+import { checkArgument, readDurationMs } from './arguments.js';
 import { EXIT, UsageError } from './failure.js';
 import { note, printJson, printLine } from './output.js';
 

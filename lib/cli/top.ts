@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { RateMeter, type Rates } from '../console/assets/rates.js';
 import { isLive } from '../core/membership/types.js';
-import { readDurationMs } from './duration.js';
+import { readDurationMs } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
 import { colour, plain, printJson } from './output.js';
 import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';

@@ -9,7 +9,7 @@ import { isLive } from '../core/membership/types.js';
 import type { PublishedResult } from '../wire/client.js';
 import { checkArgument, checkEncoding } from './arguments.js';
 import { CommandError, EXIT } from './failure.js';
-import { colour, escaped, formatCount, formatTable, note, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, formatTable, note, printJson, printLine } from './output.js';
 import { messageOf } from './publish.js';
 import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request.js';
 
@@ -119,9 +119,7 @@ function show(
 ): void {
   printLine(`${colour('bold', escaped(location.channel))}  slot ${location.slot}, message ${escaped(id)}`);
   if (stored !== null) {
-    printLine(
-      `  stored on ${formatCount(stored.copies)} ${stored.copies === 1 ? 'node' : 'nodes'} after ${stored.ms.toFixed(1)} ms`,
-    );
+    printLine(`  stored on ${countOf(stored.copies, 'node')} after ${stored.ms.toFixed(1)} ms`);
   }
   const rows = [...delivered]
     .sort((a, b) => (a.ms ?? Infinity) - (b.ms ?? Infinity))

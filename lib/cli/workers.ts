@@ -8,16 +8,14 @@ import { existsSync } from 'node:fs';
 import { createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import type { NodeOptions } from '../config/options.js';
 import { bareAddress, listenUrl } from '../node/listen-url.js';
 import type { Node } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { colour, note, printJson, printLine } from './output.js';
-import { describeExit } from './processes.js';
+import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
 
-const MAIN = fileURLToPath(new URL('./main.js', import.meta.url));
 /** A worker is restarted at most this many times in a row. A run longer than `STABLE_AFTER_MS` resets the count. */
 const RESTARTS_MAX = 5;
 const RESTART_DELAY_MS = 1_000;
