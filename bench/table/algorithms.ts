@@ -3,11 +3,12 @@
  * same slots and the same hash. Here a node is just a random number. The constants in calls of `mix32` and `hash32` are arbitrary
  * seeds, which make the hashes independent of each other.
  */
-import { hash32, mix32 } from '../../lib/core/table/hash.js';
+
 import { LayoutCache } from '../../lib/core/table/layout.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import type { TableMember } from '../../lib/core/table/types.js';
 import type { NodeId } from '../../lib/wire/ids.js';
+import { hash32, mix32 } from '../../lib/wire/slot.js';
 import type { SeededRandom } from '../../test/sim/world-random.js';
 
 /** Returns the owner of each slot. The order of `nodes` matters only to jump hash: newcomers are added at the end. */

@@ -2,6 +2,7 @@
  * Moves data when a node joins or leaves. Before a joining node becomes alive, it fetches the slots that it will hold.
  * Before a leaving node stops, it waits until others have confirmed what it holds.
  */
+
 import type { NodeId, Slot } from '../wire/ids.js';
 import type { HeldLog } from '../wire/replication.js';
 import type { Copies } from './channel/copies.js';
@@ -9,7 +10,7 @@ import type { SlotLog } from './channel/log.js';
 import type { Peer } from './channel/peer.js';
 import type { ChannelStore } from './channel/store.js';
 import { COST_PER_TURN, type Slices } from './slices.js';
-import type { Table } from './table/types.js';
+import type { Table } from './table/table.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers. */
 const REPEAT_INTERVAL_MS = 300;

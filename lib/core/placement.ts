@@ -2,11 +2,12 @@
  * The slot tables that this node uses: the current one, the one after the pending joins and leaves, and the one for redirecting
  * clients. All are computed from this node's view of the members alone.
  */
+
 import type { NodeId, Slot } from '../wire/ids.js';
 import type { Member } from './membership/types.js';
 import { LayoutCache } from './table/layout.js';
-import { buildTable } from './table/table.js';
-import type { Table, TableMember, TableParameters } from './table/types.js';
+import { buildTable, type Table } from './table/table.js';
+import type { TableMember, TableParameters } from './table/types.js';
 import { weightLimit } from './table/weights.js';
 
 export interface MemberList {

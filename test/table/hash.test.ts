@@ -1,7 +1,9 @@
 /** The hash that gives each channel its slot. */
+
 import test from 'ava';
 import fc from 'fast-check';
-import { digest64, hash32, slotOf } from '../../lib/core/table/hash.js';
+import { digest64 } from '../../lib/core/table/table.js';
+import { hash32, slotOf } from '../../lib/wire/slot.js';
 import { seeded } from './memberships.js';
 
 /** Published values of MurmurHash3_x86_32. */

@@ -3,7 +3,7 @@
  * cheapest. It finds the optimum by another method: it starts with some assignment within the bounds, and moves slots
  * along cycles that save cost, until no such cycle is left. Then the assignment has the lowest cost.
  */
-import { hash32, mix32 } from '../../lib/core/table/hash.js';
+import { hash32, mix32 } from '../../lib/wire/slot.js';
 
 export interface OracleNode {
   readonly id: string;

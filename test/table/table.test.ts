@@ -1,10 +1,11 @@
 /** What every slot table guarantees, for random members: balance, copies in different zones, and few moved slots. */
+
 import test from 'ava';
 import fc from 'fast-check';
 import { LayoutCache } from '../../lib/core/table/layout.js';
 import { balanceOf } from '../../lib/core/table/plan.js';
-import { buildTable } from '../../lib/core/table/table.js';
-import type { Table, TableMember, TableParameters } from '../../lib/core/table/types.js';
+import { buildTable, type Table } from '../../lib/core/table/table.js';
+import type { TableMember, TableParameters } from '../../lib/core/table/types.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { anyMembers, anyParameters, countTo, idOf, membersOf, seeded } from './memberships.js';
 

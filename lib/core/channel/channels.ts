@@ -3,10 +3,11 @@
  * this folder. Each call stores entries immediately, but only queues what peers and readers will get. At the end of a turn,
  * `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
  */
+
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
 import type { Work } from '../slices.js';
-import type { Table } from '../table/types.js';
+import type { Table } from '../table/table.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
 import { Delivery } from './delivery.js';

@@ -1,7 +1,8 @@
 /** Decides which nodes get a copy of a slot (R3 in docs/design/channels.md), from the table, the state of the peers, and their requests. */
+
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { Table } from '../table/types.js';
+import type { Table } from '../table/table.js';
 import type { SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
 import { Peer } from './peer.js';

@@ -2,10 +2,11 @@
  * Which slots move when the table changes: the difference between two tables, and a forecast for nodes that join, leave or
  * change their weight. It changes nothing in a cluster.
  */
+
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { LayoutCache } from './layout.js';
-import { buildTable } from './table.js';
-import type { Table, TableMember, TableParameters } from './types.js';
+import { buildTable, type Table } from './table.js';
+import type { TableMember, TableParameters } from './types.js';
 
 /** A slot that changes its owner. `from` or `to` is undefined if no node is live before or after the change. */
 export interface MovedSlot {

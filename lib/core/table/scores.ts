@@ -11,7 +11,7 @@
  *
  * Costs are integers below 2^44, so sums of several hundred are exact, and the assignment solver never rounds.
  */
-import { hash32, mix32 } from './hash.js';
+import { hash32, mix32 } from '../../wire/slot.js';
 
 /** A cost of 1.0 as an integer. */
 export const COST_SCALE = 2 ** 40;

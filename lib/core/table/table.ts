@@ -8,9 +8,9 @@
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { digest64, slotOf } from './hash.js';
+import { hash32, slotOf } from '../../wire/slot.js';
 import { type Layout, LayoutCache } from './layout.js';
-import type { Table, TableMember, TableParameters } from './types.js';
+import type { TableMember, TableParameters } from './types.js';
 
 /** Increase it if a code change produces other tables for the same members. Nodes with different versions refuse each other. */
 export const TABLE_VERSION = 2;
@@ -34,7 +34,7 @@ export function buildTable(
   const description = describe(parameters, sorted);
   const liveDigits = sorted.map((member) => (member.live ? '1' : '0')).join('');
   const layout = sorted.length === 0 ? undefined : cache.layout(parameters, sorted, description);
-  return new BuiltTable(parameters, sorted, digest64(`${description}|${liveDigits}`), layout);
+  return new Table(parameters, sorted, digest64(`${description}|${liveDigits}`), layout);
 }
 
 /** Everything that the layout depends on, as text. It includes the lengths of ids and zones, so that it is unambiguous. */
@@ -42,6 +42,13 @@ function describe({ slots, copies, loadTolerance }: TableParameters, members: re
   let text = `halod-table ${TABLE_VERSION} ${slots} ${copies} ${loadTolerance}`;
   for (const { id, weight, zone } of members) text += `|${id.length}:${id} ${weight} ${zone.length}:${zone}`;
   return text;
+}
+
+/** 16 hex digits: two hashes of the text, with the seeds "halo" and "dtab" in ASCII. Not secure against forgery. */
+export function digest64(text: string): string {
+  const high = hash32(text, 0x68616c6f).toString(16).padStart(8, '0');
+  const low = hash32(text, 0x64746162).toString(16).padStart(8, '0');
+  return high + low;
 }
 
 function checkParameters({ slots, copies, loadTolerance }: TableParameters): void {
@@ -66,11 +73,16 @@ function checkMembers(sorted: readonly TableMember[]): void {
   }
 }
 
-class BuiltTable implements Table {
+/** Made by `buildTable`. */
+export class Table {
   readonly parameters: TableParameters;
+  /** Provisioned members in id order. The indices below refer to this list. */
   readonly members: readonly TableMember[];
+  /** 16 hex digits: digest of the algorithm's version, the parameters, and each member's id, weight, zone and `live`. */
   readonly iteration: string;
+  /** The owner's index in `members`, by slot: the first live node in the slot's order, or -1 if there is none. */
   readonly owners: Int16Array;
+  /** `copies` indices for each slot: the owner, then the nodes with its other copies; -1 if there are too few live nodes. */
   readonly holders: Int16Array;
   readonly #layout: Layout | undefined;
 
@@ -93,15 +105,18 @@ class BuiltTable implements Table {
     return slotOf(channel, this.parameters.slots);
   }
 
+  /** The node that owns the slot; undefined only when the table has no live member. */
   ownerOf(slot: Slot): NodeId | undefined {
     return this.members[this.owners[slot] ?? -1]?.id;
   }
 
+  /** The nodes that hold the slot now, owner first. */
   holdersOf(slot: Slot): NodeId[] {
     const { copies } = this.parameters;
     return this.#idsOf(this.holders.subarray(slot * copies, (slot + 1) * copies));
   }
 
+  /** All members, live or not; the first live one owns the slot. It is slow, so use it only for single slots. */
   orderOf(slot: Slot): NodeId[] {
     return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
   }

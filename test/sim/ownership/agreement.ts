@@ -2,8 +2,9 @@
  * Checks whether all nodes agree, as they must some time after the last fault: they see every member in its true state and use
  * the same table. A table computed from the members alone must be the same, slot by slot, and each owner must serve its slots.
  */
-import { buildTable } from '../../../lib/core/table/table.js';
-import type { Table, TableMember, TableParameters } from '../../../lib/core/table/types.js';
+
+import { buildTable, type Table } from '../../../lib/core/table/table.js';
+import type { TableMember, TableParameters } from '../../../lib/core/table/types.js';
 import type { NodeProgram } from './node-program.js';
 import type { GroundTruth } from './truth.js';
 

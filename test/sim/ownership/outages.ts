@@ -3,8 +3,9 @@
  * runs, is not paused, can be reached, and is the owner in its own table too. The times are exact, because the slots are checked
  * whenever a process, a link or a table changes.
  */
+
 import type { MembershipTiming } from '../../../lib/core/membership/options.js';
-import type { Table } from '../../../lib/core/table/types.js';
+import type { Table } from '../../../lib/core/table/table.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { type Cause, DIAL_TIMEOUT_MS, ownerlessBoundMs, severalFaultsBoundMs } from './bounds.js';
 import type { NodeProgram } from './node-program.js';
