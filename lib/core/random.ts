@@ -7,3 +7,12 @@ export interface Random {
   /** A name of `bytes` random bytes, as base64url without padding. */
   name(bytes: number): string;
 }
+
+/** Shuffles an array in place, with the same probability for every order (Fisher–Yates). */
+export function shuffle<T>(items: T[], random: Random): T[] {
+  for (let i = items.length - 1; i > 0; i--) {
+    const j = random.below(i + 1);
+    [items[i], items[j]] = [items[j] as T, items[i] as T];
+  }
+  return items;
+}

@@ -2,11 +2,12 @@
  * Several node cores in one process under virtual time. Links are queues that deliver in order after a delay, frames pass through
  * the real codec, and random numbers come from a seed. For fault injection, use the simulator in test/sim.
  */
+
 import type { NodePorts, NodeState } from '../../lib/core/api.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { Core } from '../../lib/core/node.js';
-import { SCALING_DEFAULTS, type ScalingOptions } from '../../lib/core/scaling/options.js';
+import type { ScalingOptions } from '../../lib/core/scaling/options.js';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import type { Session } from '../../lib/core/session/session.js';
 import type { Grants, SessionSink } from '../../lib/core/session/types.js';
@@ -21,6 +22,7 @@ import {
   keyOfNumber,
   verifyFakeSignature,
 } from '../sim/membership/member-program.js';
+import { SCALING_DEFAULTS } from '../sim/scaling-defaults.js';
 import { SeededRandom } from '../sim/world-random.js';
 
 export interface TestNode {

@@ -1,10 +1,12 @@
 /** How many nodes the cluster needs as its load changes. */
+
 import test from 'ava';
 import { REPORT_INTERVAL_MS } from '../../lib/core/peer-network.js';
 import { neededNodes } from '../../lib/core/scaling/needed-nodes.js';
-import { SCALING_DEFAULTS, SCALING_TIMES } from '../../lib/core/scaling/options.js';
+import { SCALING_TIMES } from '../../lib/core/scaling/options.js';
 import { availableCpu } from '../../lib/node/usage.js';
 import type { NodeUse } from '../../lib/wire/load-report.js';
+import { SCALING_DEFAULTS } from '../sim/scaling-defaults.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 /** Fractions of a node's target for each resource. */

@@ -1,7 +1,6 @@
 /** The peers with an open link. Gossip gets them in random order. */
 import type { NodeId } from '../../wire/ids.js';
-import type { Random } from '../random.js';
-import { shuffle } from './shuffle.js';
+import { type Random, shuffle } from '../random.js';
 
 export class LinkedPeers {
   readonly #index = new Map<NodeId, number>();

@@ -5,11 +5,10 @@
  * this node has a problem, not the target.
  */
 import type { NodeId } from '../../wire/ids.js';
-import type { Random } from '../random.js';
+import { type Random, shuffle } from '../random.js';
 import type { LocalHealth } from './local-health.js';
 import type { Neighbours } from './neighbours.js';
 import type { MembershipTiming } from './options.js';
-import { shuffle } from './shuffle.js';
 import type { MembershipMessage } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
 

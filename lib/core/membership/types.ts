@@ -22,6 +22,17 @@ export function isLive({ state }: Pick<Member, 'state'>): boolean {
 }
 
 /**
+ * Each live member is a machine. Failed members are one for each URL that no live member has taken over, because a node without
+ * a stored key leaves a failed member behind with each crash.
+ */
+export function countMachines(members: readonly Member[]): number {
+  const live = members.filter(isLive);
+  const vacated = new Set(members.map(({ record }) => record.url));
+  for (const { record } of live) vacated.delete(record.url);
+  return live.length + vacated.size;
+}
+
+/**
  * Why a seed led to no other node. `refused`: no node is there. `timeout`: no answer, or another error of the connection.
  * `rejected`: a node refused this one in the handshake. `incompatible`: it runs a release that cannot work with this one.
  * `self`: the seed leads back to this node.

@@ -1,6 +1,5 @@
 /** Options for computing how many nodes the cluster needs. */
 import type { NodeUse } from '../../wire/load-report.js';
-import { CHANNELS_DEFAULTS } from '../channel/options.js';
 
 export interface ScalingOptions {
   /** The load must be too high for this long before the number of nodes rises. */
@@ -23,13 +22,3 @@ export const SCALING_TIMES = {
 
 /** The target for history, as a share of `--history-memory`. Once all of it is full, nodes remove messages early. */
 export const HISTORY_SHARE = 0.8;
-
-export const SCALING_DEFAULTS: ScalingOptions = {
-  ...SCALING_TIMES.lan,
-  targets: {
-    clients: 10_000,
-    cpu: 0.6,
-    traffic: 64 * 1024 * 1024,
-    history: HISTORY_SHARE * CHANNELS_DEFAULTS.historyBytesPerNode,
-  },
-};

@@ -3,11 +3,12 @@
  * receives the load reports of the others. Clients, processors and the autoscaler are simple models. Time advances in steps of
  * one report interval.
  */
+
 import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/peer-network.js';
 import { ClusterLoad } from '../../../lib/core/scaling/cluster-load.js';
-import { SCALING_DEFAULTS } from '../../../lib/core/scaling/options.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import type { LoadReport } from '../../../lib/wire/load-report.js';
+import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { SeededRandom } from '../world-random.js';
 import type { Demand, DemandFault } from './demand.js';
 

@@ -1,6 +1,7 @@
 /** Runs a cluster through one demand, and checks that the number of nodes does not oscillate, fall short or waste nodes. */
+
 import { REPORT_INTERVAL_MS as STEP_MS } from '../../../lib/core/peer-network.js';
-import { SCALING_DEFAULTS } from '../../../lib/core/scaling/options.js';
+import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import { SeededRandom } from '../world-random.js';
 import { COPIES, ScaledCluster } from './cluster.js';
 import { DEMANDS, type Demand, type DemandName } from './demand.js';

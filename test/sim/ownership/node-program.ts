@@ -9,11 +9,11 @@ import type { ClusterEvent } from '../../../lib/core/events.js';
 import type { MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { DialFailure } from '../../../lib/core/membership/types.js';
 import { Core } from '../../../lib/core/node.js';
-import { SCALING_DEFAULTS } from '../../../lib/core/scaling/options.js';
 import type { TableParameters } from '../../../lib/core/table/types.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
 import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } from '../membership/member-program.js';
+import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 
 /** Notifies the checkers as soon as something changes. */
