@@ -159,7 +159,7 @@ export class SessionMoves {
       else total += waiting;
     }
     if (total === 0) return;
-    // nine tenths, as in `AdmissionBudget`, because sessions that move here use it too; new sessions that already wait come first
+    // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too; new sessions that already wait come first
     const budget = Math.max(
       0,
       Math.floor((this.perSecond * 0.9 * MOVE_TIMES.roundMs) / 1_000) - this.#ports.admissionQueueLength(),

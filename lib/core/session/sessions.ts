@@ -17,6 +17,7 @@ import type { Feeds } from '../feed/feeds.js';
 import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
+import { TokenBucket } from '../token-bucket.js';
 import type { AppendRequest } from '../types.js';
 import { FairQueue } from './fair-queue.js';
 import { Session, SessionReader } from './session.js';
@@ -63,7 +64,8 @@ export class Sessions {
   readonly presence: ChannelPresence;
   readonly admitted = new Set<Session>();
   readonly #ports: SessionsPorts;
-  readonly #admission: AdmissionBudget;
+  readonly #admission: TokenBucket;
+  readonly #sessionsPerSecond: number;
   readonly #waiting = new FairQueue<Session, ClientMessage>();
   /** Number of queries of each session that wait for another node's answer. */
   readonly #openQueries = new Map<Session, number>();
@@ -78,7 +80,9 @@ export class Sessions {
     this.feeds = ports.feeds;
     this.permissions = ports.permissions;
     this.presence = ports.presence;
-    this.#admission = new AdmissionBudget(sessionsPerSecond);
+    this.#sessionsPerSecond = sessionsPerSecond;
+    // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
+    this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
   }
 
   get admissionQueueLength(): number {
@@ -136,7 +140,7 @@ export class Sessions {
   /** If this node dies, its clients should spread their reconnects over this time, to fit the budget of the other nodes. */
   spreadMs(): number {
     const successors = Math.max(1, this.#ports.successorCount());
-    return Math.ceil((this.admitted.size / successors / this.#admission.perSecond) * 1_000);
+    return Math.ceil((this.admitted.size / successors / this.#sessionsPerSecond) * 1_000);
   }
 
   publish(request: AppendRequest, now: number): void {
@@ -302,32 +306,5 @@ export class Sessions {
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {
     if (!this.#ports.sharesAddress) return this.#ports.fallbackUrls(homeChannel);
     return directUrlOf === undefined ? [] : this.#ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
-  }
-}
-
-/**
- * Limits how many sessions are admitted per second. A tenth of the budget may be used in a burst and the rest is spread evenly,
- * so no window of one second exceeds the budget.
- */
-class AdmissionBudget {
-  readonly perSecond: number;
-  #tokens: number;
-  #at = 0;
-
-  constructor(perSecond: number) {
-    this.perSecond = perSecond;
-    this.#tokens = this.#burst;
-  }
-
-  take(now: number): boolean {
-    this.#tokens = Math.min(this.#burst, this.#tokens + ((now - this.#at) / 1_000) * this.perSecond * 0.9);
-    this.#at = now;
-    if (this.#tokens < 1) return false;
-    this.#tokens--;
-    return true;
-  }
-
-  get #burst(): number {
-    return Math.max(1, this.perSecond / 10);
   }
 }

@@ -2,6 +2,7 @@
  * Limits for one user or one address on this node: connections, and new connections, messages and bytes per second.
  * A client that sends more goes into debt, and the node stops reading from it until enough time has passed.
  */
+import { TokenBucket } from '../../core/token-bucket.js';
 
 /** 0 means no limit. */
 export interface QuotaLimits {
@@ -23,39 +24,12 @@ export interface Pausable {
 const CONNECT_BURST_S = 10;
 const SEND_BURST_S = 2;
 
-/** A token bucket that can be overdrawn. */
-class Bucket {
-  readonly #tokensPerMs: number;
-  readonly #capacity: number;
-  #tokens: number;
-  #updatedAt = 0;
-
-  constructor(perSecond: number, burstSeconds: number) {
-    this.#tokensPerMs = perSecond / 1_000;
-    this.#capacity = perSecond * burstSeconds;
-    this.#tokens = this.#capacity;
-  }
-
-  /** Returns the milliseconds until the bucket is out of debt; 0 if it is not in debt. */
-  spend(amount: number, now: number): number {
-    if (this.#tokensPerMs === 0) return 0;
-    this.#tokens = Math.min(this.#capacity, this.#tokens + (now - this.#updatedAt) * this.#tokensPerMs) - amount;
-    this.#updatedAt = now;
-    return this.#tokens >= 0 ? 0 : -this.#tokens / this.#tokensPerMs;
-  }
-
-  isFull(now: number): boolean {
-    this.spend(0, now);
-    return this.#tokens === this.#capacity;
-  }
-}
-
 export class Quota {
   readonly #limits: QuotaLimits;
   readonly #now: () => number;
-  readonly #connects: Bucket;
-  readonly #messages: Bucket;
-  readonly #bytes: Bucket;
+  readonly #connects: TokenBucket;
+  readonly #messages: TokenBucket;
+  readonly #bytes: TokenBucket;
   #connections = 0;
   /** Paused connections, in the order in which they were paused. */
   readonly #paused = new Set<Pausable>();
@@ -64,9 +38,9 @@ export class Quota {
   constructor(limits: QuotaLimits, now: () => number) {
     this.#limits = limits;
     this.#now = now;
-    this.#connects = new Bucket(limits.connectRate, CONNECT_BURST_S);
-    this.#messages = new Bucket(limits.messageRate, SEND_BURST_S);
-    this.#bytes = new Bucket(limits.byteRate, SEND_BURST_S);
+    this.#connects = new TokenBucket(limits.connectRate, limits.connectRate * CONNECT_BURST_S);
+    this.#messages = new TokenBucket(limits.messageRate, limits.messageRate * SEND_BURST_S);
+    this.#bytes = new TokenBucket(limits.byteRate, limits.byteRate * SEND_BURST_S);
   }
 
   /**
