@@ -28,7 +28,14 @@ const RUNTIMES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'Node 22': [join(TOOLS, '.node/22/bin/node')],
   'Node 24': [join(TOOLS, '.node/24/bin/node')],
   Bun: [join(TOOLS, '@oven/bun-linux-x64/bin/bun')],
-  Deno: [join(TOOLS, '@deno/linux-x64-glibc/deno'), 'run', '--allow-net=127.0.0.1', '--allow-read', '--allow-env'],
+  Deno: [
+    join(TOOLS, '@deno/linux-x64-glibc/deno'),
+    'run',
+    '--allow-net=127.0.0.1',
+    '--allow-read',
+    '--allow-write=.',
+    '--allow-env',
+  ],
 };
 
 for (const [name, command] of Object.entries(RUNTIMES)) {
@@ -36,6 +43,24 @@ for (const [name, command] of Object.entries(RUNTIMES)) {
   runtimeTest(`the client works in ${name}, with import and require`, async (t) => {
     const folder = await project(t, programs(await startNode(t, [API_KEY])));
     for (const file of ['app.mjs', 'app.cjs']) t.is(await run(folder, ...command, file), APP_RESULT);
+  });
+
+  runtimeTest(`a bundle makes a node's key in ${name}, reads it again, and signs with it`, async (t) => {
+    const folder = await project(t, {
+      'key.mjs': `import { loadIdentity, verifySignature } from ${JSON.stringify(join(ROOT, 'dist/lib/node/identity.js'))};
+        const files = { data: '', keyFile: 'node.key' };
+        const [made, read] = [await loadIdentity(files), await loadIdentity(files)];
+        console.log(String(verifySignature(made.publicKey, made.publicKey, read.sign(made.publicKey))));`,
+    });
+    await build({
+      absWorkingDir: folder,
+      entryPoints: ['key.mjs'],
+      outfile: 'out.mjs',
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+    });
+    t.is(await run(folder, ...command, 'out.mjs'), 'true');
   });
 }
 
