@@ -1,4 +1,8 @@
 #!/usr/bin/env node
+/**
+ * The `halod` command. Each subcommand loads its own code only when it runs. So `halod --help` is quick: it only needs this
+ * file, the table of options and commander.
+ */
 import { createRequire } from 'node:module';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import type { OptionSpec } from '../config/kinds.js';
@@ -8,10 +12,6 @@ import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
-/**
- * The `halod` command. Each subcommand loads its own code only when it runs. So `halod --help` is quick: it only needs this
- * file, the table of options and commander.
- */
 import type { CommonOptions } from './request.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
