@@ -7,7 +7,7 @@ import { ROOT, sourcesBelow } from './sources.js';
 /** The main entry points of the package. Only these files may use `export *`. */
 const ENTRY_POINTS = ['lib/index.ts', 'lib/client/index.ts', 'lib/client/react-native.ts'];
 
-const FOLDERS = ['lib', 'test', 'bench', 'examples'];
+const FOLDERS = ['lib', 'scripts', 'test', 'bench', 'examples'];
 
 async function everySource(): Promise<{ file: string; text: string }[]> {
   const files = (await Promise.all(FOLDERS.map((folder) => sourcesBelow(folder)))).flat();

@@ -18,7 +18,6 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   // The console imports only types. Its page loads the client's code from the node.
   console: ['client', 'core', 'wire'],
   cli: ['wire', 'config', 'client', 'console', 'core', 'index', 'node'],
-  build: [],
 };
 
 /** Packages that only the named parts may use: they are slow to load, or have no place in a browser or in the core. */
@@ -32,7 +31,6 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   react: ['react'],
   // by its own name, so that the bundler chooses the client's entry for the platform
   halod: ['react'],
-  esbuild: ['build'],
   '@hocuspocus/server': ['adapters'],
   '@opentelemetry/api': ['adapters'],
   crossws: ['adapters'],

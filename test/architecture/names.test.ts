@@ -8,7 +8,7 @@ const EXPORTED_TYPE = /^export (?:declare )?(?:abstract )?(?:class|interface|typ
 
 test('no two files export a type of the same name', async (t) => {
   const places = new Map<string, string[]>();
-  for (const folder of ['lib', 'test', 'bench', 'examples']) {
+  for (const folder of ['lib', 'scripts', 'test', 'bench', 'examples']) {
     for (const file of await sourcesBelow(folder)) {
       const text = await readFile(join(ROOT, file), 'utf8');
       for (const [, name] of text.matchAll(EXPORTED_TYPE)) places.set(name!, [...(places.get(name!) ?? []), file]);

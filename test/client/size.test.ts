@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import test from 'ava';
 import { build } from 'esbuild';
-import { internalNames } from '../../lib/build/internal-names.js';
+import { internalNames } from '../../scripts/internal-names.js';
 import { ROOT } from '../architecture/sources.js';
 
 interface Sizes {

@@ -43,8 +43,10 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   try {
     await run('git', ['archive', '--output', join(folder, 'sources.tar'), commit], { cwd: ROOT });
     await run('tar', ['-xf', 'sources.tar'], { cwd: folder });
-    await compile(folder);
-    await run(process.execPath, ['dist/lib/build/assets.js'], { cwd: folder });
+    // up to 1.0.0-rc.1 the scripts were a part of lib
+    const scripts = existsSync(join(folder, 'scripts')) ? 'scripts' : 'lib/build';
+    for (const part of ['lib', scripts]) await compile(folder, part);
+    await run(process.execPath, [`dist/${scripts}/assets.js`], { cwd: folder });
     await rename(folder, built).catch((error: unknown) => {
       // another test may have been faster
       if (!existsSync(built)) throw error;
@@ -55,13 +57,13 @@ export async function buildRelease({ commit }: Release): Promise<string> {
   }
 }
 
-async function compile(folder: string): Promise<void> {
+async function compile(folder: string, part: string): Promise<void> {
   const { default: ts } = await import('typescript');
   const compilerOptions = { target: ts.ScriptTarget.ES2023, module: ts.ModuleKind.ESNext, verbatimModuleSyntax: true };
-  for (const name of await readdir(join(folder, 'lib'), { recursive: true })) {
+  for (const name of await readdir(join(folder, part), { recursive: true })) {
     if (!name.endsWith('.ts') || name.endsWith('.d.ts') || name.startsWith('sim')) continue;
-    const target = join(folder, 'dist/lib', name.replace(/ts$/, 'js'));
-    const source = await readFile(join(folder, 'lib', name), 'utf8');
+    const target = join(folder, 'dist', part, name.replace(/ts$/, 'js'));
+    const source = await readFile(join(folder, part, name), 'utf8');
     await mkdir(dirname(target), { recursive: true });
     await writeFile(target, ts.transpileModule(source, { compilerOptions }).outputText);
   }
