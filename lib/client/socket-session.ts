@@ -1,11 +1,13 @@
 /** The code behind a socket of `client.openSocket`: its methods, events and streams. */
 import { WINDOW_BYTES } from '../wire/socket-stream.js';
 import type { ClientState } from './core/ports.js';
-import type { Emitter } from './emitter.js';
 import { type ResumerHost, SocketResumer } from './socket-resumer.js';
 
 export interface SocketHost extends ResumerHost {
-  readonly client: Pick<Emitter<{ state: ClientState }>, 'on' | 'off'> & { readonly state: ClientState };
+  readonly client: { readonly state: ClientState } & Record<
+    'on' | 'off',
+    (event: 'state', listener: () => void) => unknown
+  >;
 }
 
 type Sendable = string | ArrayBufferLike | ArrayBufferView | Blob;
