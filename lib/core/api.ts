@@ -26,8 +26,11 @@ export interface SessionHandle extends ClientAccess {
 export interface QueryOptions {
   /** Called before each step. If it returns false, because the reader has used up its quota or left, the answer is `too-many`. */
   readonly mayContinue?: () => boolean;
-  /** The caller subscribes next, and learns there whether entries that the owner still searches for are lost. */
-  readonly ignoresSearch?: boolean;
+  /**
+   * The caller subscribes next. So it gets messages as they were published, with their edits after them, and it learns only there
+   * whether entries that the owner still searches for are lost.
+   */
+  readonly isCatchingUp?: boolean;
 }
 
 export interface HistoryResult {
@@ -37,6 +40,9 @@ export interface HistoryResult {
   /** Messages may be missing that no node can deliver any more. */
   readonly gap: boolean;
   readonly gapReason?: GapReason | undefined;
+  /** The entries are a page of the channel's state, and `hasMore` says whether another follows. */
+  readonly isState?: boolean;
+  readonly hasMore?: boolean;
 }
 
 export type ResultCallback<T> = (

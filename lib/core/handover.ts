@@ -173,8 +173,9 @@ export class Handover {
       const peers = holders.map((id) => this.#copies.peer(id));
       let left = 0;
       for (const log of slot.logs) {
-        // if retention has removed all entries, none has to be confirmed
-        const confirmed = log.count === 0 ? log.end : this.#confirmedBy(log, peers);
+        // if retention has removed all entries and no keys remain, none has to be confirmed
+        const confirmed =
+          log.count === 0 && !this.#store.keys.keepsIn(slot.number) ? log.end : this.#confirmedBy(log, peers);
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         const address = log.recentAddress(confirmed + 1);

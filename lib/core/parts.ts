@@ -59,8 +59,6 @@ export interface CoreOptions {
   /** The budget for long work in one turn: see slices.ts. */
   readonly costPerTurn?: number | undefined;
   readonly scaling: ScalingOptions;
-  /** Turns the result of a history query into the messages that a client gets. */
-  readonly renderHistory: SessionsPorts['renderHistory'];
 }
 
 /** What the parts call in the core. */
@@ -206,6 +204,7 @@ export class Parts {
         isTimeKnown: () => isFirstNode || this.clock.wasCompared,
         slotOf: (channel) => slotOf(channel, this.#options.table.slots),
         hasReaders: (channel) => this.feeds.hasReaders(channel),
+        hasGone: (channel, user, now) => this.presence.hasGone(channel, user, now),
         deliver: (channel, entries, now) => this.feeds.onEntries(channel, entries, now),
         gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
@@ -235,6 +234,7 @@ export class Parts {
     return new PublishRouter({
       ...feedPorts,
       owns: (slot) => this.channels.owns(slot),
+      hasOldPeer: () => this.network.hasOldPeer,
       hasJustWoken: (now) => this.channels.hasJustWoken(now),
       append: (request, now) => this.channels.append(request, now),
       nextHopTo: (owner) => this.network.nextHopTo(owner),
@@ -312,7 +312,6 @@ export class Parts {
       publish: (request, now) => this.publishRouter.publish(request, now),
       history: (...args) => this.queries.history(...args),
       presence: this.presence,
-      renderHistory: this.#options.renderHistory,
       newId: () => this.#core.newId(),
       requestFlush: () => this.#core.requestFlush(),
       self: this.#options.membership.id,

@@ -3,7 +3,7 @@
  * nodes send each other every two seconds.
  */
 import type { AppendResult } from '../wire/entry.js';
-import { WIRE_VERSIONS } from '../wire/handshake.js';
+import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { encodeFrame } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
@@ -34,8 +34,8 @@ export class PeerNetwork {
   readonly #unreachable = new Set<NodeId>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
-  /** The wire version of each peer's latest link. */
-  readonly #wires = new Map<NodeId, number>();
+  /** Peers whose latest link had a wire version below `WIRE_WITH_KEYS`. */
+  readonly #oldPeers = new Set<NodeId>();
   /** New members, which need this node's time again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
   #nextReportAt = 0;
@@ -53,18 +53,15 @@ export class PeerNetwork {
     return this.#unreachable;
   }
 
-  /** The version of the protocol that the peer spoke on its latest link; the oldest version if it has had none. */
-  wireOf(peer: NodeId): number {
-    return this.#wires.get(peer) ?? WIRE_VERSIONS.oldestWire;
-  }
-
-  /** Whether all live members are known to speak this version. A member that has failed may still come back with an older one. */
-  allSpeak(wire: number): boolean {
-    return this.#ports.livePeers().every((peer) => this.wireOf(peer) >= wire);
+  /** Whether a linked node, or a live member whose link is down, speaks a version of the protocol without keys and edits. */
+  get hasOldPeer(): boolean {
+    if (this.#oldPeers.size === 0) return false;
+    return [...this.#linked, ...this.#ports.livePeers()].some((peer) => this.#oldPeers.has(peer));
   }
 
   onLinkUp(peer: NodeId, wire: number, now: number): void {
-    this.#wires.set(peer, wire);
+    if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
+    else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
     this.#unreachable.delete(peer);
     this.#sendTime(peer, now);
@@ -76,7 +73,7 @@ export class PeerNetwork {
     this.#outboxes.delete(peer);
     if (this.#ports.urlOf(peer) === undefined) {
       this.#connections.delete(peer);
-      this.#wires.delete(peer);
+      this.#oldPeers.delete(peer);
     } else if (isBroken) this.#unreachable.add(peer);
   }
 
@@ -99,7 +96,7 @@ export class PeerNetwork {
 
   forget(peer: NodeId): void {
     this.#connections.delete(peer);
-    if (!this.#linked.has(peer)) this.#wires.delete(peer);
+    if (!this.#linked.has(peer)) this.#oldPeers.delete(peer);
     this.#clock.forget(peer);
     this.#unreachable.delete(peer);
   }

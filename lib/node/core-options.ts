@@ -8,9 +8,7 @@ import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
 import type { CoreOptions } from '../core/parts.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
 import { TABLE_VERSION } from '../core/table/table.js';
-import { HistoryMessage } from '../wire/codec-client.js';
-import { isVisible } from '../wire/entry.js';
-import { WIRE_VERSIONS } from '../wire/handshake.js';
+import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { Identity } from './identity.js';
 import { connectionLimits, descriptorLimit } from './limits/descriptors.js';
 import type { LocalNode } from './links/handshake.js';
@@ -54,7 +52,6 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
     tokenLifetimeMs: options.tokenLifetimeMs,
     drainTimeoutMs: options.drainTimeoutMs,
     scaling: scalingOf(options),
-    renderHistory: (_channel, result) => result.entries.filter(isVisible).map((entry) => new HistoryMessage(entry)),
   };
 }
 
@@ -100,12 +97,16 @@ export function localNode(
   identity: Identity,
   url: string,
   secrets: readonly Uint8Array[],
+  hasKeys: () => boolean = () => false,
 ): LocalNode {
   const { cluster, slots, copies, acks, clusterSecret, history, historyBytes, historyAgeMs } = options;
   const limits = JSON.stringify([history, historyBytes, historyAgeMs, channelRules(options)]);
   const retention = createHash('sha256').update(limits).digest('base64url');
   const settings = {
-    ...WIRE_VERSIONS,
+    wire: WIRE_VERSIONS.wire,
+    get oldestWire(): number {
+      return hasKeys() ? WIRE_WITH_KEYS : WIRE_VERSIONS.oldestWire;
+    },
     release: VERSION,
     cluster,
     slots,

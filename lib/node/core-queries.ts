@@ -1,7 +1,9 @@
-/** Queries history and presence from the core, for HTTP handlers and for the app in whose process the node runs. */
+/** Queries history, state and presence from the core, for HTTP handlers and for the app in whose process the node runs. */
+import { setImmediate } from 'node:timers/promises';
 import type { HistoryResult, ResultCallback } from '../core/api.js';
 import type { PresenceResult } from '../core/presence/types.js';
 import type { After } from '../wire/client.js';
+import { type Entry, shownFieldsOf } from '../wire/entry.js';
 import { HalodError } from '../wire/errors.js';
 import type { Presence } from '../wire/queries.js';
 import { areInDebt, type Quota } from './limits/quota.js';
@@ -32,6 +34,28 @@ export function readHistory(
     const mayContinue = (): boolean => !areInDebt(quotas);
     context.core.history(channel, after, limit, chargeAndAnswer, context.now(), { mayContinue });
   });
+}
+
+/**
+ * The entry of each key that has a value, from all pages. A reader that goes on from `position` misses no change.
+ * @throws HalodError
+ */
+export async function readState(
+  context: NodeContext,
+  channel: string,
+  quotas: readonly Quota[] = [],
+): Promise<HistoryResult> {
+  const values = new Map<string, Entry>();
+  const first = await readHistory(context, channel, 'state', 1, quotas);
+  for (let page = first; ; ) {
+    for (const entry of page.entries) {
+      if (entry.data === 'null') values.delete(entry.key!);
+      else values.set(entry.key!, entry);
+    }
+    if (!page.hasMore) return { ...first, entries: [...values.values()], hasMore: false };
+    await setImmediate();
+    page = await readHistory(context, channel, `state-${shownFieldsOf(page.entries.at(-1)!)!.version}`, 1, quotas);
+  }
 }
 
 /** @throws HalodError */

@@ -290,7 +290,8 @@ export class Node extends AppCalls {
       this.#stopOnFailure(() => act(this.#scheduler.now()));
       this.#scheduler.requestFlush();
     };
-    const self = localNode(this.options, this.#identity, this.#url, this.#secrets);
+    const hasKeys = (): boolean => this.#core.channels.store.keys.wasUsed;
+    const self = localNode(this.options, this.#identity, this.#url, this.#secrets, hasKeys);
     const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
       core: () => this.#core,
       warn: (text, key) => this.#warnings.warnOfCluster(text, key),

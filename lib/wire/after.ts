@@ -1,6 +1,7 @@
 /**
  * Where a reader starts, as text: `now`, after all existing messages; `start`, at the oldest message kept; `last-50`, at the
- * newest fifty; or a position, after which it continues. For history there is also `before-<position>`, to read backwards.
+ * newest fifty; or a position, after which it continues. For history there is also `before-<position>`, to read backwards,
+ * and `state` or `state-<version>`, to read the values of the channel's keys, or those after this version.
  */
 import { HalodError } from './errors.js';
 import { type Position, parsePosition } from './position.js';
@@ -10,6 +11,7 @@ export type StartWord = 'now' | 'start' | `last-${number}`;
 
 const LAST = /^last-([1-9]\d{0,6})$/;
 const BEFORE = 'before-';
+const STATE = /^state(?:-([\x21-\x7e]{19}))?$/;
 
 /** True for `now`, `start` and `last-50`, whose meaning changes with time, and false for a position. */
 export function isStartWord(after: string): after is StartWord {
@@ -44,4 +46,10 @@ export function historyPlace({ after, before }: Pick<HistoryOptions, 'after' | '
 /** The position in a `before-<position>` from `historyPlace`; null if `place` is something else. */
 export function parseBefore(place: string): string | null {
   return place.startsWith(BEFORE) ? place.slice(BEFORE.length) : null;
+}
+
+/** The version in a `state-<version>`; '' for `state`, and null if `place` is something else. */
+export function parseState(place: string): string | null {
+  const match = STATE.exec(place);
+  return match && (match[1] ?? '');
 }

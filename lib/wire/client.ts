@@ -120,6 +120,8 @@ export type ServerMessage =
       pingMs: number;
       next: readonly string[];
       spreadMs: number;
+      /** The node knows keys and edits. An older one would store them as ordinary messages. */
+      keys?: true;
     }
   /** The connection is closed with 4301 after this. */
   | { type: 'redirect'; url: string; reason: string }

@@ -37,8 +37,11 @@ export function entryMsgpack(entry: Entry): Uint8Array {
 
 export function serverMsgpack(message: ServerMessage): Uint8Array {
   if (message.type !== 'history') return packr.pack(toMsgpack(message));
-  const messages = message.messages.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry) : toMsgpack(m)));
-  return packr.pack((toMsgpack({ ...message, messages: null }) as Map<string, unknown>).set('messages', messages));
+  const list = (all: typeof message.messages): unknown[] =>
+    all.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry) : toMsgpack(m)));
+  const { edited, ...rest } = message;
+  const fields = (toMsgpack({ ...rest, messages: null }) as Map<string, unknown>).set('messages', list(rest.messages));
+  return packr.pack(edited === undefined ? fields : fields.set('edited', list(edited)));
 }
 
 /** If MessagePack cannot hold the data exactly, the message also has its JSON text, as `json`. */

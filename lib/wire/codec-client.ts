@@ -6,17 +6,18 @@
 import { startWithLast } from './after.js';
 import { decodeBase64, encodeBase64 } from './base64.js';
 import type { ClientMessage, Data, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
-import { ANONYMOUS, type Entry, positionAfter } from './entry.js';
+import { ANONYMOUS, type Entry, positionAfter, shownFieldsOf } from './entry.js';
 import { plainError } from './error-meanings.js';
 import { type ErrorBody, HalodError } from './errors.js';
 import { type Fields, parseMessages, TOO_DEEP, tooDeep } from './json.js';
+import { KEY_FIELDS, keyFieldsOf } from './key-fields.js';
 import { LIMITS } from './limits.js';
 import { fieldsOfKind, isEnd, jsonOfKind, kindOf } from './message-kind.js';
 import { PUBLISHER_NAME } from './names.js';
 import { checkForTypos } from './nearest.js';
 import { checkSize } from './payload.js';
 import { readPresenceRequest } from './presence-request.js';
-import { taggedFieldsOf } from './tagged-fields.js';
+import type { History } from './queries.js';
 
 /** Gets the messages of a frame one by one, and the errors of those that are invalid. */
 export interface MessageHandler {
@@ -55,7 +56,7 @@ export function readPublishBody(text: string): PublishCall {
     return { single: true, items: [tryItem(value, jsonDataOf, fields)] };
   }
   // if one of these were ignored, the messages would be stored in another way than their sender wanted
-  const misplaced = ['as', 'keep', 'end'].find((name) => value[name] !== undefined);
+  const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
   return { single: false, items: messages.map((item) => tryItem(item, jsonDataOf, ITEM_FIELDS)) };
@@ -143,7 +144,19 @@ function unknownType(type: unknown): string {
 }
 
 /** Over HTTP a misspelling of these is an error. On WebSockets it is ignored, because a newer client may talk to an older node. */
-const ITEM_FIELDS = ['channel', 'data', 'id', 'as', 'keep', 'end', 'encoding', 'publisher', 'seq', 'ageMs'];
+const ITEM_FIELDS = [
+  'channel',
+  'data',
+  'id',
+  'as',
+  'keep',
+  'end',
+  'encoding',
+  'publisher',
+  'seq',
+  'ageMs',
+  ...KEY_FIELDS,
+];
 
 /** Reads a message to publish. If it is not valid, the result has an `error`. `fields`: to find typos. */
 function tryItem(item: unknown, dataOf: DataOf, fields?: readonly string[]): PublishItem {
@@ -188,7 +201,7 @@ function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (ageMs !== undefined) read.ageMs = ageMs;
   if (kind !== undefined) read.kind = kind;
   if (as !== undefined) read.as = as;
-  return read;
+  return Object.assign(read, keyFieldsOf(item, kind));
 }
 
 /** A message as JSON, the same for all transports. */
@@ -202,7 +215,7 @@ export function entryFields(entry: Entry): string {
   const json = typeof data === 'string' ? `,"data":${data}` : `,"data":"${encodeBase64(data)}","encoding":"base64"`;
   const user = hasUser(entry) ? `,"user":${quoted(entry.user)}` : '';
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
-  const tagged = taggedFieldsOf(entry);
+  const tagged = shownFieldsOf(entry);
   const more = tagged === null ? '' : `,${JSON.stringify(tagged).slice(1, -1)}`;
   return `"id":${quoted(entry.id)},"channel":${quoted(entry.channel)}${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
 }
@@ -232,7 +245,7 @@ export function wireMessageOf(entry: Entry): WireMessage & { encoding?: never } 
     ...(hasUser(entry) ? { user: entry.user } : {}),
     ...(entry.seq > 0 ? { publisher: entry.publisher, seq: entry.seq } : {}),
     ...fieldsOfKind(entry.kind),
-    ...taggedFieldsOf(entry),
+    ...shownFieldsOf(entry),
   };
 }
 
@@ -271,12 +284,15 @@ export class HistoryMessage implements WireMessage {
 export function serverJson(message: ServerMessage): string {
   if (message.type === 'message') return JSON.stringify(withoutBytes(message));
   if (message.type !== 'history') return JSON.stringify(message);
-  const { ref, messages, position, gap, deleted } = message;
-  const texts = messages.map((m) =>
-    m instanceof HistoryMessage ? entryJson(m.entry) : JSON.stringify(withoutBytes(m)),
-  );
-  const rest = JSON.stringify({ position, gap, deleted }).slice(1);
-  return `{"type":"history","ref":${ref},"messages":[${texts.join()}],${rest}`;
+  const { type, ref, ...answer } = message;
+  return `{"type":"history","ref":${ref},${historyJson(answer).slice(1)}`;
+}
+
+export function historyJson({ messages, edited, ...rest }: History): string {
+  const list = (all: History['messages']): string =>
+    all.map((m) => (m instanceof HistoryMessage ? entryJson(m.entry) : JSON.stringify(withoutBytes(m)))).join();
+  const edits = edited === undefined ? '' : `"edited":[${list(edited)}],`;
+  return `{"messages":[${list(messages)}],${edits}${JSON.stringify(rest).slice(1)}`;
 }
 
 /** JSON has no bytes, so they become base64, with `encoding: 'base64'`. */

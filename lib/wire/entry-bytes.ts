@@ -31,6 +31,7 @@ import {
   readUint32,
   S_AT,
   STAMP_AT,
+  versionOf,
   writeStamp,
   writeUint32,
 } from './entry-head.js';
@@ -296,6 +297,10 @@ export class EntryReader {
     return Math.floor(this.stamp / STAMPS_PER_MS);
   }
 
+  get version(): string {
+    return versionOf(this.stamp, this.log);
+  }
+
   get log(): LogId {
     return this.#buffer.latin1Slice(this.#logAt, this.#logAt + 8) as LogId;
   }
@@ -340,9 +345,13 @@ export class EntryReader {
     return this.#flags & HAS_KIND ? MESSAGE_KINDS[(this.#buffer[this.#kindAt]! & ~TAG_FOLLOWS) - 1] : undefined;
   }
 
+  get hasTags(): boolean {
+    return this.#dataAt > this.#kindAt + 1;
+  }
+
   /** Null if it has none. Tags of later releases are skipped. */
   get tagged(): TaggedFields | null {
-    if (this.#dataAt <= this.#kindAt + 1) return null;
+    if (!this.hasTags) return null;
     const buffer = this.#buffer;
     const fields: Record<string, unknown> = {};
     for (let at = this.#kindAt + 1; at < this.#dataAt; at += 2 + buffer[at + 1]!) {
@@ -366,6 +375,26 @@ export class EntryReader {
   /** This message deletes earlier ones. */
   get isDeletion(): boolean {
     return (this.#flags & HAS_KIND) !== 0 && this.kind === 'deletion';
+  }
+
+  /** It replaces the data of an earlier message. */
+  get isEdit(): boolean {
+    return this.tagged?.replaces !== undefined;
+  }
+
+  /** History lists it, unless it is a duplicate. */
+  get isMessage(): boolean {
+    return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit));
+  }
+
+  /** Readers do not get it: it was deleted, and they need neither its `seq`, to detect holes, nor its key, to remove that. */
+  get isVoid(): boolean {
+    return this.isErased && this.seq === 0 && this.tagged?.key === undefined;
+  }
+
+  /** Its data is `null`, or was erased. */
+  get isNull(): boolean {
+    return this.isErased || (this.#start + this.length - this.#dataAt === 4 && this.data === 'null');
   }
 
   /** It was deleted, and its data is gone. */

@@ -1,7 +1,7 @@
 /** The first fields of an entry (entry-bytes.ts), at fixed offsets: flags, length, time (`stamp`) and number in its log (`s`). */
 
 /** The two lowest bits of a head say what follows: an entry, or one of the parts in push.ts. */
-export const PART = { entry: 1, run: 2, removed: 3 } as const;
+export const PART = { kept: 0, entry: 1, run: 2, removed: 3 } as const;
 const PART_MASK = 3;
 export const HAS_USER = 4;
 /** The entry has a publisher and a `seq`. */
@@ -38,6 +38,17 @@ export function stampAt(buffer: Buffer, start: number): number {
 
 export function sAt(buffer: Buffer, start: number): number {
   return readUint32(buffer, start + S_AT);
+}
+
+/** Text that sorts like the entries of a channel: by stamp, then by log. */
+export function versionOf(stamp: number, log: string): string {
+  return stamp.toString(36).padStart(11, '0') + log;
+}
+
+/** Turns a copy of an entry into the part `kept`. */
+export function markKept(buffer: Buffer, start: number): void {
+  buffer[start]! &= ~PART_MASK;
+  clearLocalFlags(buffer, start);
 }
 
 // the flags from 256 on are in the second byte of the head

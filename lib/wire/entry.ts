@@ -1,10 +1,11 @@
 /** A message as an object, and the answer to a publish. entry-bytes.ts has its bytes. */
-import type { Data, ListedDeletion } from './client.js';
+import type { Data } from './client.js';
+import { stampAt, versionOf } from './entry-head.js';
 import type { ErrorCode } from './errors.js';
 import type { LogId } from './ids.js';
 import { isEnd, type MessageKind } from './message-kind.js';
 import { formatPosition, type Position } from './position.js';
-import type { TaggedFields } from './tagged-fields.js';
+import { type TaggedFields, taggedFieldsOf } from './tagged-fields.js';
 
 /**
  * The `user` of messages from anonymous clients; those of the app itself have ''. Ids are separate for each user, so an
@@ -52,17 +53,12 @@ export function ephemeralEntry(message: Entry, at: Position): Entry {
   return { ...message, logId: first[0], s: first[1], others };
 }
 
-/** False for deletions and deleted messages, which readers of history do not get. */
-export function isVisible({ kind }: Entry): boolean {
-  return kind !== 'deletion' && kind !== 'erased';
-}
-
-/** The field `deleted` of a page of history, which is left out if there are no deletions among these entries. */
-export function deletionsIn(entries: readonly Entry[]): { deleted?: ListedDeletion[] } {
-  const deleted = entries
-    .filter(({ kind }) => kind === 'deletion')
-    .map((entry) => ({ id: JSON.parse(entry.data as string) as string | null, position: positionAfter(entry) }));
-  return deleted.length === 0 ? {} : { deleted };
+/** The tagged fields that readers get, with the `version` by which they order values and edits; null if there are none. */
+export function shownFieldsOf(entry: Entry): TaggedFields | null {
+  const fields = taggedFieldsOf(entry);
+  if (fields === null || entry.kind === 'ephemeral') return fields;
+  const { ifAbsent, ...shown } = fields;
+  return { version: versionOf(stampAt(entry.bytes, 0), entry.logId), ...shown };
 }
 
 /**

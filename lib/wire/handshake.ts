@@ -86,6 +86,8 @@ export interface Hello {
  * the new form is sent only to nodes that know it.
  */
 export const WIRE_VERSIONS = { wire: 2, oldestWire: 1 } as const;
+/** A node that has stored a key or an edit links only with nodes of at least this version. */
+export const WIRE_WITH_KEYS = 2;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

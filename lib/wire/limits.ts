@@ -174,6 +174,9 @@ export const LIMITS = {
   channelRulesMax: 100,
   /** The highest value of `--keys`. A reader that begins with the state gets all of them. */
   keysMax: 100_000,
+  /** A page of a channel's state ends after this many keys or bytes. */
+  statePageKeys: 1_000,
+  statePageBytes: 512 * KiB,
   /** Slots and logs in one `offer`, `ask` or `inventory` (replication.ts). */
   digestItemsMax: 65_536,
 

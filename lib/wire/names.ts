@@ -23,6 +23,11 @@ export function checkId(id: unknown): asserts id is string {
   checkName(id, PUBLIC_LIMITS.messageIdBytesMax, 'bad-id', 'an id');
 }
 
+/** @throws HalodError `bad-request` */
+export function checkKey(key: unknown): asserts key is string {
+  checkName(key, PUBLIC_LIMITS.channelBytesMax, 'bad-request', 'a key');
+}
+
 /** Returns the name; '' stands for no user. `@` and the name make a valid channel. @throws HalodError `bad-request` */
 export function checkUser(user: unknown): string {
   if (user !== '') checkName(user, PUBLIC_LIMITS.userBytesMax, 'bad-request', 'a user name');

@@ -1,11 +1,12 @@
 /**
  * The bytes of a `push`, and of a record of the journal. They contain entries in the same form as in memory (entry-bytes.ts), and
- * between them two other kinds of parts, which begin with the same head.
+ * between them three other kinds of parts, which begin with the same head.
  *
  *   run       head  slot  log 8  from  upto  count  [writer  generation]  [evicted]
  *             The next `count` entries are all that is left of this log from number `from` to `upto`.
  *             An entry that continues its log without a hole needs no run. In the journal, a run from 1 to 0 begins a log.
  *             `evicted` takes the rest of the part, which readers of wire version 1 ignore.
+ *   kept      an entry that retention has removed from its log, and that is still the value of its key
  *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*
  *             Facts about entries that retention has removed: the channel's last entry in each log where it has none
  *             left, and for each producer (a user's publisher) the highest sequence number and stamp (a time, see

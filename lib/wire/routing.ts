@@ -4,6 +4,7 @@
  * decoder checks every field, because peers are trusted to be honest, but may have bugs.
  */
 
+import { parseState } from './after.js';
 import { isPosition } from './bytes.js';
 import type { GapReason } from './client.js';
 import type { Entry } from './entry.js';
@@ -54,7 +55,15 @@ export type RoutingMessage =
   /** The sender does not own the channel, or cannot read it yet, so ask again. */
   | { type: 'feed-end'; channel: string; streamId: number }
   /** `after` as in after.ts; '' for the latest messages. `waitedMs`: see `ReadRequest` in core/history; older nodes ignore it. */
-  | { type: 'read'; req: number; channel: string; after: string; limit: number; waitedMs?: number | undefined }
+  | {
+      type: 'read';
+      req: number;
+      channel: string;
+      after: string;
+      limit: number;
+      waitedMs?: number | undefined;
+      isEdited?: boolean | undefined;
+    }
   /** `owner` false: the sender does not own the channel, or cannot read it yet, so ask again. Otherwise see `ReadResult` in core/history. */
   | {
       type: 'read-answer';
@@ -102,6 +111,7 @@ export function encodeRouting(m: RoutingMessage): EncodedMessage {
     case 'feed-end':
       return [50, m.channel, m.streamId];
     case 'read':
+      if (m.isEdited) return [51, m.req, m.channel, m.after, m.limit, m.waitedMs ?? 0, true];
       return [51, m.req, m.channel, m.after, m.limit, ...(m.waitedMs === undefined ? [] : [m.waitedMs])];
     case 'read-answer':
       return [
@@ -191,9 +201,10 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         type: 'read',
         req: uint(e[1]),
         channel: text(e[2], LIMITS.channelBytesMax),
-        after: position(e[3]),
+        after: typeof e[3] === 'string' && parseState(e[3]) !== null ? e[3] : position(e[3]),
         limit: uint(e[4]),
         ...(e.length > 5 ? { waitedMs: uint(e[5]) } : {}),
+        ...(e.length > 6 ? { isEdited: bool(e[6]) } : {}),
       };
     case 59: {
       const channel = text(e[2], LIMITS.channelBytesMax);

@@ -7,6 +7,11 @@
 export const TAGGED_FIELDS = [
   { tag: 1, name: 'key', parse: String },
   { tag: 2, name: 'replaces', parse: String },
+  { tag: 3, name: 'while', parse: String },
+  { tag: 4, name: 'ifAbsent', parse: Boolean },
+  // only on a message that history shows in its edited form: the time and the version of the edit
+  { tag: 5, name: 'edited', parse: Number },
+  { tag: 6, name: 'version', parse: String },
 ] as const;
 
 export type TaggedFields = {

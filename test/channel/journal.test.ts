@@ -39,6 +39,7 @@ function startNode() {
     isTimeKnown: () => true,
     slotOf: (channel) => TABLE.slotOf(channel),
     hasReaders: () => false,
+    hasGone: () => false,
     deliver: () => undefined,
     gapFound: () => undefined,
     positionMoved: () => undefined,

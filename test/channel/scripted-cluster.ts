@@ -197,6 +197,7 @@ export class ScriptedCluster {
       isTimeKnown: () => true,
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
+      hasGone: () => false,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),

@@ -13,7 +13,7 @@ import type { Session } from '../../lib/core/session/session.js';
 import type { Grants, SessionSink } from '../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../lib/core/types.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
-import { positionAfter } from '../../lib/wire/entry.js';
+import { type NewMessage, positionAfter } from '../../lib/wire/entry.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
 import {
   fakeSignature,
@@ -122,7 +122,6 @@ export class TestCluster {
         tokenLifetimeMs: 86_400_000,
         drainTimeoutMs: 10_000,
         scaling: options.scaling ?? SCALING_DEFAULTS,
-        renderHistory: () => [],
       },
       this.#ports(index),
     );
@@ -198,6 +197,7 @@ export class TestCluster {
     data: unknown,
     id?: string,
     kind?: MessageKind,
+    fields: Partial<NewMessage> = {},
   ): { result: AppendResult | undefined } {
     const out: { result: AppendResult | undefined } = { result: undefined };
     const request = {
@@ -208,6 +208,7 @@ export class TestCluster {
       seq: 0,
       data: JSON.stringify(data),
       kind,
+      ...fields,
       firstTriedAt: this.now,
       done: (result: AppendResult) => {
         out.result = result;

@@ -49,6 +49,7 @@ class RouterHarness {
     ownerOf: () => this.owner,
     owns: () => this.owner === ME,
     hasJustWoken: () => this.hasJustWoken,
+    hasOldPeer: () => false,
     nextHopTo: (owner) => this.nextHop ?? owner,
     append: (request) => void this.appended.push(request),
     deliverEphemeral: ({ explicitId }, isHereOnly) => {

@@ -20,7 +20,7 @@ interface Result extends Pick<ScaleCase, 'name' | 'title' | 'unit' | 'sizeName'>
 export async function runScale(
   cases: readonly ScaleCase[],
   origin: string,
-  options: { readonly publish?: boolean },
+  options: { readonly extend?: boolean },
 ): Promise<boolean> {
   const files = new ResultFiles('scale', options);
   const progress = new Progress(cases.length * FACTORS.length);

@@ -45,6 +45,7 @@ export class Channel {
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
   #storedAgain = NO_GROUPS;
   #duplicates = 0;
+  #edits = 0;
   /** Of the deletions that are held, the newest for each id; null if there are none. */
   #deletions: Map<Deletion['id'], Deletion> | null = null;
   #ids: IdIndex | null = null;
@@ -81,7 +82,7 @@ export class Channel {
     return this.#lastStamp === 0 && this.#parts.every(({ log, last }) => last <= log.forgottenUpTo);
   }
 
-  /** Number of messages that its history shows: all entries but duplicates, deleted messages and deletions. */
+  /** Number of messages that its history shows: all entries but duplicates, edits, deleted messages and deletions. */
   get messages(): number {
     return this.#messages;
   }
@@ -106,6 +107,10 @@ export class Channel {
 
   get hasDuplicates(): boolean {
     return this.#duplicates > 0;
+  }
+
+  get hasEdits(): boolean {
+    return this.#edits > 0;
   }
 
   get hasDeletions(): boolean {
@@ -221,7 +226,8 @@ export class Channel {
     this.#lastEntryAt = now;
     this.#bytes += length;
     part.add(s, entry.previous);
-    if (!entry.isErased && !entry.isDeletion) {
+    if (entry.isEdit) this.#edits++;
+    if (entry.isMessage) {
       this.#messages++;
       if (entry.isEnd && stamp > this.#endStamp) {
         this.#endStamp = stamp;
@@ -247,7 +253,8 @@ export class Channel {
 
   /** Removes the oldest entry. */
   removeFirst(part: ChannelPart, entry: EntryReader, reason: GapReason): void {
-    const { s, stamp, length, isDuplicate, isErased, isDeletion } = entry;
+    const { s, stamp, length, isDuplicate, isMessage } = entry;
+    if (this.#edits > 0 && entry.isEdit) this.#edits--;
     this.#removalReason = reason;
     const address = this.#entries[this.#start++]!;
     this.#bytes -= length;
@@ -255,7 +262,7 @@ export class Channel {
     if (stamp > this.#removedStamp) this.#removedStamp = stamp;
     this.setDelivered(part, s);
     if (isDuplicate) this.#duplicates--;
-    else if (!isErased && !isDeletion) this.#messages--;
+    else if (isMessage) this.#messages--;
     if (this.#storedAgain.length > 0) this.#storedAgain = this.#storedAgain.filter((group) => !group.includes(address));
     if (this.#start === this.#entries.length) {
       this.#entries = NO_ENTRIES;
@@ -291,16 +298,16 @@ export class Channel {
     this.#clearedStamp = stamp;
   }
 
-  /** A deletion has erased the data of this entry. */
-  onErased({ stamp, isDuplicate }: EntryReader): void {
-    if (!isDuplicate) this.#messages--;
+  /** A deletion is about to erase the data of this entry. */
+  onErasing({ stamp, isDuplicate, isMessage }: EntryReader): void {
+    if (isMessage && !isDuplicate) this.#messages--;
     if (stamp === this.#endStamp) this.#endStamp = 0;
   }
 
   /** Hides a duplicate from history. `original` is the address of the same message's earlier entry, if that is still held. */
-  addDuplicate({ isErased, isDeletion }: EntryReader, address: number, original: number | undefined): void {
+  addDuplicate({ isMessage }: EntryReader, address: number, original: number | undefined): void {
     this.#duplicates++;
-    if (!isErased && !isDeletion) this.#messages--;
+    if (isMessage) this.#messages--;
     if (original === undefined) return;
     const known = this.#storedAgain.find((group) => group.includes(original) || group.includes(address)) ?? NO_ENTRIES;
     const others = this.#storedAgain.filter((group) => group !== known);

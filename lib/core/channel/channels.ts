@@ -13,6 +13,7 @@ import { Copies, ROLE } from './copies.js';
 import { Delivery } from './delivery.js';
 import { Eviction } from './eviction.js';
 import { Journal } from './journal.js';
+import { KeyUpkeep } from './key-upkeep.js';
 import type { ChannelsOptions } from './options.js';
 import { Owner } from './owner.js';
 import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
@@ -46,6 +47,7 @@ export class Channels {
   readonly #takeover: Takeover;
   readonly #retention: Retention;
   readonly #eviction: Eviction;
+  readonly #keyUpkeep: KeyUpkeep;
   readonly #journal: Journal | null;
   /** When `tick` does each of these next; 0 before it first runs. */
   #timeoutCheckAt = 0;
@@ -62,12 +64,17 @@ export class Channels {
     });
     this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
     this.#delivery = new Delivery(this.store, this.copies, ports);
-    this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, ports.random);
+    this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
+      random: ports.random,
+      awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
+    });
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery);
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#retention = new Retention(this.store, ports);
     this.#eviction = new Eviction(this.store, ports);
+    const isReadable = (channel: string): boolean => this.isReadable(channel);
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, isReadable });
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
@@ -237,6 +244,7 @@ export class Channels {
       this.#retention.sweep(now, RETENTION_INTERVAL_MS, SWEEP_AT_ONCE_COST);
       this.#eviction.tick(now);
       this.store.tick(now);
+      this.#keyUpkeep.tick();
       this.#takeover.forgetAwaited(now);
       if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
     }

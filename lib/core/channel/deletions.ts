@@ -3,7 +3,8 @@ import { idToDelete, messageIdOf } from '../../wire/entry.js';
 import type { Slices, Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
-import type { Entries } from './entries.js';
+import { type Entries, editOf } from './entries.js';
+import type { KeyStore } from './key-store.js';
 
 /** The cost of erasing an entry: see ../slices.ts. */
 const ERASE_COST = 0.5;
@@ -11,11 +12,13 @@ const ERASE_COST = 0.5;
 export class Deletions {
   readonly #entries: Entries;
   readonly #deduplicator: Deduplicator;
+  readonly #keys: KeyStore;
   readonly #slices: Slices;
   #erased = 0;
   #count = 0;
 
-  constructor(entries: Entries, deduplicator: Deduplicator, slices: Slices) {
+  constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
+    this.#keys = keys;
     this.#slices = slices;
     this.#deduplicator = deduplicator;
     this.#entries = entries;
@@ -42,8 +45,14 @@ export class Deletions {
     const clearedBefore = channel.deletionNaming(null)?.stamp ?? 0;
     channel.addDeletion({ stamp, id, askedAt });
     if (id === null) this.#deduplicator.freeIds(channel, stamp);
-    if (id !== null) for (const other of this.#entries.candidates(channel, [id])) this.#eraseIfDeleted(channel, other);
-    else this.#slices.start(this.#clear(channel, clearedBefore, stamp));
+    this.#erased += this.#keys.onDeletion(channel.name, id, stamp);
+    if (id === null) return this.#slices.start(this.#clear(channel, clearedBefore, stamp));
+    for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
+  }
+
+  /** The values of a slot are gone from memory, and must leave the journal as deleted messages do. */
+  onGivenUp(): void {
+    this.#erased++;
   }
 
   *#clear(channel: Channel, firstStamp: number, lastStamp: number): Work {
@@ -73,13 +82,16 @@ export class Deletions {
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
+    // the edits of a message are deleted with it
+    const ids = [messageIdOf(entry), entry.tagged?.replaces];
+    const isDeleted = ids.some((id) => id !== undefined && entry.stamp < (channel.deletionOf(id)?.stamp ?? 0));
     // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
     const others = channel.otherEntriesOf(address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;
     // `entry` is no longer valid, because `at` always returns the same object
+    channel.onErasing(this.#entries.at(address));
     this.#entries.at(address).erase();
-    channel.onErased(this.#entries.at(address));
+    this.#keys.onErased(this.#entries.at(address));
     this.#erased++;
     for (const other of others) this.#eraseIfDeleted(channel, other);
   }

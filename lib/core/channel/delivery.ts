@@ -194,12 +194,11 @@ export class Delivery {
     }
   }
 
-  /** Readers have the message from another log, or it is deleted and has no `seq`. Clients need every `seq`, to detect holes. */
+  /** Readers have the message from another log, or need nothing of a deleted one. */
   #mustSkip(channel: Channel, address: number | undefined): boolean {
     if (address === undefined) return false;
     const { entries } = this.#store;
-    const { isErased, seq } = entries.at(address);
-    if (isErased && seq === 0) return true;
+    if (entries.at(address).isVoid) return true;
     return this.#store.deduplicator.isRepeat(channel, address, (other) => entries.isDelivered(channel, other));
   }
 

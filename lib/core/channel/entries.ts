@@ -29,7 +29,8 @@ export class Entries extends Segments {
   /** Call it when the channel has a new entry. A channel without an index that is about to be trimmed may leave it out. */
   indexIds(channel: Channel, address: number): void {
     if (channel.ids !== null) return this.#addIds(channel, channel.ids, address);
-    if (channel.length < INDEXED_FROM) return;
+    // history looks for the edits of each message that it lists
+    if (channel.length < INDEXED_FROM && !channel.hasEdits) return;
     const ids = new IdIndex();
     channel.setIds(ids);
     for (let i = 0; i < channel.length; i++) this.#addIds(channel, ids, channel.at(i)!);
@@ -41,6 +42,7 @@ export class Entries extends Segments {
     this.#idIndexBytes -= ids.bytes;
     if (entry.hasExplicitId) ids.add(entry.explicitId, user, stamp, length);
     if (entry.seq > 0) ids.add(numberedId(entry), user, stamp, length);
+    if (entry.isEdit) ids.add(editOf(entry.tagged!.replaces!), user, stamp, length);
     this.#idIndexBytes += ids.bytes;
   }
 
@@ -50,7 +52,7 @@ export class Entries extends Segments {
     if (ids === null) return;
     this.#idIndexBytes -= ids.bytes;
     ids.trim(channel.removedStamp);
-    if (channel.length < INDEXED_FROM / 2) channel.setIds(null);
+    if (channel.length < INDEXED_FROM / 2 && !channel.hasEdits) channel.setIds(null);
     else this.#idIndexBytes += ids.bytes;
   }
 
@@ -193,6 +195,11 @@ export class Entries extends Segments {
 /** The id that a numbered message has if its publisher chose none. */
 function numberedId({ publisher, seq }: Pick<NewMessage, 'publisher' | 'seq'>): string {
   return messageIdOf({ explicitId: '', publisher, seq });
+}
+
+/** The name under which the index has the edits of a message. No id has a line break. */
+export function editOf(id: string): string {
+  return `\n${id}`;
 }
 
 /** Clearing a channel frees the ids of its messages. Deletions keep theirs, or a late retry of one would delete again. */

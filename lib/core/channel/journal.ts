@@ -66,6 +66,7 @@ export class Journal {
     if (this.#failure !== null) throw this.#failure;
     if (this.#pieces.length === 0) return;
     if (!this.#hasBegun) this.#beginFile();
+    if (this.#store.keys.wasUsed) this.#port.excludeOldReleases?.();
     const record = this.#pieces.take();
     this.#bytes += record.length;
     try {

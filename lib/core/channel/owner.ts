@@ -10,11 +10,20 @@ import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
 import { Deque } from '../memory/deque.js';
 import type { Random } from '../random.js';
-import { type AppendResult, type EntryRequest, OVERLOADED, refusal, SLOT_MOVED, TIMED_OUT } from '../types.js';
+import {
+  type AppendResult,
+  type Entry,
+  type EntryRequest,
+  OVERLOADED,
+  refusal,
+  SLOT_MOVED,
+  TIMED_OUT,
+} from '../types.js';
 import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
+import { refusalOfEdit, refusalOfKey } from './key-rules.js';
 import type { SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
@@ -26,22 +35,28 @@ const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended"
 const OUT_OF_ORDER = refusal('order');
 const UNKNOWN_PUBLISHER = refusal('publisher-unknown');
 
+interface OwnerPorts {
+  readonly random: Random;
+  /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
+  awaitsEntries(slot: Slot): boolean;
+}
+
 export class Owner {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #delivery: Delivery;
   readonly #journal: Journal | null;
-  readonly #random: Random;
+  readonly #ports: OwnerPorts;
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
 
-  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, random: Random) {
+  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, ports: OwnerPorts) {
     this.#store = store;
     this.#copies = copies;
     this.#delivery = delivery;
     this.#journal = journal;
-    this.#random = random;
+    this.#ports = ports;
   }
 
   append(request: EntryRequest, now: number): void {
@@ -106,12 +121,22 @@ export class Owner {
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, now) : null;
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
+    const refusedByState = this.#refusalByState(request.entry, slot);
+    if (refusedByState !== null) return request.done(refusedByState);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(
       request,
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
       now,
     );
+  }
+
+  /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
+  #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
+    const { key, replaces } = entry;
+    if (key === undefined && replaces === undefined) return null;
+    if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
+    return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
   }
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
@@ -140,7 +165,7 @@ export class Owner {
     const { id, generation } = this.#copies.self;
     const time = this.#store.nextStamp(slot, now) / STAMPS_PER_MS;
     let name: LogId;
-    do name = newLogName(time, this.#random.name(4));
+    do name = newLogName(time, this.#ports.random.name(4));
     while (slot.findLog(name) !== undefined);
     const log = this.#store.addLog(name, slot, { node: id, generation }, now, new Deque());
     this.#journal?.onLogBegun(log);

@@ -246,6 +246,7 @@ export class ReplicaProgress {
   #next = 1;
   #isMatchKnown: boolean;
   #knowsWriter = false;
+  #keptUpTo = 0;
 
   constructor(log: SlotLog, peer: Peer) {
     this.log = log;
@@ -278,6 +279,16 @@ export class ReplicaProgress {
     return this.#knowsWriter;
   }
 
+  /** The number of the last kept entry of the slot (key-store.ts) that was sent on this link. */
+  get keptUpTo(): number {
+    this.#refresh();
+    return this.#keptUpTo;
+  }
+
+  onKeptSent(number: number): void {
+    this.#keptUpTo = number;
+  }
+
   onSentUpTo(s: number): void {
     this.#next = s + 1;
     this.#knowsWriter = true;
@@ -295,6 +306,7 @@ export class ReplicaProgress {
     this.#refresh();
     this.#isMatchKnown = true;
     this.#knowsWriter = false;
+    this.#keptUpTo = 0;
     this.#match = s;
     this.#next = s + 1;
   }
@@ -311,5 +323,6 @@ export class ReplicaProgress {
     this.#resetCount = peer.resetCount;
     this.#next = this.#match + 1;
     this.#knowsWriter = false;
+    this.#keptUpTo = 0;
   }
 }

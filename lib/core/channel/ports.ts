@@ -20,6 +20,8 @@ export interface ChannelsPorts {
   slotOf(channel: string): Slot;
   /** The channel has readers, on this node or on others. */
   hasReaders(channel: string): boolean;
+  /** Whether the user is known not to read this channel, which this node serves. Asking makes the node find out. */
+  hasGone(channel: string, user: string, now: number): boolean;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
   deliver(channel: string, entries: readonly Entry[], now: number): void;
   /** Readers of the channel must get this gap notice before any later message. */
@@ -40,6 +42,8 @@ export interface JournalPort {
    * @throws JournalError if that fails; then nothing that this turn has produced may leave the node
    */
   append(record: Uint8Array): void;
+  /** Records with keys or edits follow, so releases that do not know them must refuse the journal from now on. */
+  excludeOldReleases?(): void;
   /** Starts a new journal, which replaces the old one when `complete` is called. */
   begin(): void;
   /** Deletes the records from before `begin`. */

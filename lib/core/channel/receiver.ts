@@ -3,7 +3,7 @@
  * It reads the journal in the same way. An entry is accepted only if it directly follows the last one held of its log.
  * Otherwise all further entries of its slot in this push are refused too, so that no message is stored without those before it.
  */
-import { malformed } from '../../wire/bytes.js';
+import { isLogId, malformed } from '../../wire/bytes.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
@@ -68,7 +68,7 @@ export class Receiver {
       if (part === PART.entry) this.#receiveEntry(peer, bytes, at, now);
       else if (part === PART.run) this.#openRun(peer, readRun(bytes, at, length), now);
       else if (part === PART.removed) this.#learnRemoved(readRemoved(bytes, at, length), now);
-      else malformed('kind of a part');
+      else this.#receiveKept(peer, bytes, at, now);
       at += length;
     }
     this.#store.deduplicator.hideDuplicatesOfRemoved(now);
@@ -94,6 +94,13 @@ export class Receiver {
     if (run !== null && run.left > 0) return;
     if (run !== null) log.skipTo(run.upto);
     this.#recordSender(peer, log, run?.upto ?? s, now);
+  }
+
+  #receiveKept(peer: Peer | null, bytes: Buffer, at: number, now: number): void {
+    const entry = this.#entry.readChecked(bytes, at, bytes.length);
+    if (entry.tagged?.key === undefined || !isLogId(entry.log)) malformed('kept entry');
+    if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
+    this.#store.addKept(entry, now);
   }
 
   #logOf(entry: EntryReader): SlotLog | null {

@@ -5,6 +5,7 @@
  */
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { LIMITS } from '../../wire/limits.js';
+import { isNewerLog } from '../../wire/log-name.js';
 import type { Channel } from './channel.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
@@ -99,8 +100,13 @@ export class Retention {
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
+    // kept values are only sent to a peer that lacks a log of their slot, so the newest log has to stay
+    const written = this.#store.keys.keepsIn(slot.number)
+      ? slot.logs.filter(({ writer, end }) => writer !== null && end > 0)
+      : [];
+    const carrier = written.reduce((a, b) => (isNewerLog(b.id, a!.id) ? b : a), written[0]);
     for (const log of [...slot.logs]) {
-      if (log === slot.own || log.count > 0) continue;
+      if (log === slot.own || log === carrier || log.count > 0) continue;
       if (isCrowded || now - log.emptySince >= emptyChannelTtlMs) this.#store.forgetLog(log);
     }
   }

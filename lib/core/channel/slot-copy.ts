@@ -41,7 +41,8 @@ export function* copyStore(store: ChannelStore): Generator<Uint8Array> {
   const copy = new Peer('' as NodeId);
   try {
     for (const slot of store.slots) {
-      while (copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces).size > 0) {
+      while (slot.logsToSend(copy).length > 0) {
+        copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces);
         if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
       }
     }
@@ -62,6 +63,7 @@ export function copySlot(
 ): ReadonlySet<ReplicaProgress> {
   const lagging = slot.logsToSend(peer);
   if (lagging.length === 0) return new Set();
+  if (store.keys.keepsIn(slot.number) && !copyKept(store, slot, peer, budget, pieces)) return new Set();
   const { missing, isAll } = findMissing(store, slot, lagging, budget);
   const runs = runsOf(missing, isAll ? lagging : []);
   const lastRuns = new Map(runs.map((run) => [run.progress, run]));
@@ -83,6 +85,15 @@ export function copySlot(
     }
   }
   return new Set(lastRuns.keys());
+}
+
+/** Values that are in no log go first, or the peer would confirm logs without them. Returns false if the budget ends before. */
+function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
+  const progress = slot.logs.map((log) => log.progressOf(peer));
+  const until = pieces.length + budget;
+  const last = keys.copy(slot.number, Math.max(...progress.map(({ keptUpTo }) => keptUpTo)), until, pieces);
+  for (const ofLog of progress) ofLog.onKeptSent(last);
+  return pieces.length < until;
 }
 
 /** The oldest entries of these logs that this node holds and the copy lacks, up to about `budget` bytes, ordered by stamp. */

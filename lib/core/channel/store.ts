@@ -3,6 +3,7 @@
  * ids always match them.
  */
 import type { GapReason } from '../../wire/client.js';
+import { type Entry, messageIdOf, shownFieldsOf } from '../../wire/entry.js';
 import { EntryReader, placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -15,6 +16,7 @@ import type { ChannelPart } from './channel-part.js';
 import { Deduplicator } from './deduplicator.js';
 import { Deletions } from './deletions.js';
 import { Entries } from './entries.js';
+import { KeyStore } from './key-store.js';
 import { SlotLog, type Writer } from './log.js';
 import { type ChannelsOptions, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
@@ -47,6 +49,7 @@ export class ChannelStore {
   readonly entries = new Entries();
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
+  readonly keys: KeyStore;
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
   readonly #ports: StorePorts;
@@ -66,7 +69,8 @@ export class ChannelStore {
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
-    this.deletions = new Deletions(this.entries, this.deduplicator, ports.slices);
+    this.keys = new KeyStore(options);
+    this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
   }
 
   // what is held
@@ -101,7 +105,8 @@ export class ChannelStore {
     const { entries, deduplicator, deletions } = this;
     const ofEntries = entries.heldBytes + this.#count * ADDRESS_BYTES + entries.idIndexBytes;
     const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
-    return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + this.#channels.size * CHANNEL_BYTES;
+    const ofChannels = this.#channels.size * CHANNEL_BYTES + this.keys.bytes;
+    return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
   }
 
   /** Roughly how much memory all entries and channels have taken that were ever added. */
@@ -194,7 +199,19 @@ export class ChannelStore {
     log.skipTo(entry.s);
     this.#skipTo(channel, part, entry.s, now);
     this.deduplicator.onEntryLate(channel, entry, now);
+    this.addKept(entry, now);
     return null;
+  }
+
+  /** Adds the value of a key that is in no log any more. If it changes the state, readers get a gap, and so load that again. */
+  addKept(entry: EntryReader, now: number): void {
+    if (entry.tagged?.key === undefined) return;
+    const channel = this.#channelOf(this.slot(entry.slot), entry, now);
+    // or the next value could get a lower version than this one
+    channel.slot.raiseStamp(entry.stamp);
+    this.#addedBytes += entry.length;
+    const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
+    if (this.keys.onOlder(entry, isDeleted, now) && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
 
   /** The channel's entries up to `s` in this log will not come, because retention removed them on the other nodes. */
@@ -225,7 +242,13 @@ export class ChannelStore {
     if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    if (channel.ids !== null || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
+    if (entry.hasTags) {
+      // no reader gets a duplicate that its owner knew to be one
+      const isDisputed =
+        known !== null && !log.isOwn && (known === 'removed' || !this.entries.at(known).isOfLog(log.id));
+      this.keys.onAdded(this.entries.at(address), isDisputed, now);
+    }
+    if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt);
     this.checkLimit(channel);
   }
@@ -234,6 +257,26 @@ export class ChannelStore {
   entryAt(channel: Channel, address: number): EntryReader {
     this.deletions.eraseIfCleared(channel, address);
     return this.entries.at(address);
+  }
+
+  /** The newest entry of each of these keys, in the channel or kept. It scans the channel, so it is for rare cases. */
+  valuesOf(name: string, keys: ReadonlySet<string>, counts: (address: number) => boolean = () => true): Entry[] {
+    const channel = this.channel(name);
+    const values = new Map<string, Entry>();
+    for (let i = (channel?.length ?? 0) - 1; i >= 0 && values.size < keys.size; i--) {
+      const address = channel!.at(i)!;
+      const { tagged, isDuplicate, log } = this.entries.at(address);
+      const key = tagged?.key;
+      if (key === undefined || !keys.has(key) || values.has(key) || isDuplicate || !counts(address)) continue;
+      values.set(key, this.entryAt(channel!, address).toEntry(log, name, ''));
+    }
+    for (const key of keys) {
+      const kept = this.keys.of(name)?.kept.get(key);
+      const found = values.get(key);
+      if (kept !== undefined && (found === undefined || kept.version > shownFieldsOf(found)!.version!))
+        values.set(key, this.keys.toEntry(kept));
+    }
+    return [...values.values()];
   }
 
   channelAt(address: number): Channel {
@@ -288,6 +331,7 @@ export class ChannelStore {
     const entry = this.entries.at(address);
     this.deduplicator.onEntryRemoved(channel, entry, now);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
+    if (entry.hasTags) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
@@ -312,6 +356,22 @@ export class ChannelStore {
   evictChannel(channel: Channel): void {
     this.evictedNames.add(channel.slot.number, channel.name);
     this.forgetChannel(channel);
+  }
+
+  /** Removes everything of a slot that other nodes hold, as if this node had never had it. Returns the number of entries. */
+  giveUp(slot: SlotState, now: number): number {
+    const before = this.#count + this.keys.count;
+    for (const channel of [...slot.channels]) {
+      while (channel.length > 0) this.removeFirst(channel, 'size', now);
+      this.forgetChannel(channel);
+    }
+    for (const keys of this.keys.all) {
+      if (keys.slot === slot.number) for (const newest of keys.inOrder()) this.keys.forget(keys, newest);
+    }
+    for (const log of [...slot.logs]) slot.removeLog(log);
+    for (const name of this.#forgotten.keys()) if (name.startsWith(`${slot.number} `)) this.#forgotten.delete(name);
+    this.deletions.onGivenUp();
+    return before - this.#count - this.keys.count;
   }
 
   forgetLog(log: SlotLog): void {

@@ -1,5 +1,5 @@
 /** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
-import { parseAfter, parseBefore } from '../../wire/after.js';
+import { parseAfter, parseBefore, parseState } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
 import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
@@ -35,7 +35,7 @@ export interface HistoryQueriesPorts {
   slotOf(channel: string): Slot;
   ownerOf(slot: Slot): NodeId | undefined;
   serves(slot: Slot): boolean;
-  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'deliveryCheck'>;
+  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'state' | 'deliveryCheck'>;
   /** Too few nodes are alive for any commit. */
   isShort(): boolean;
 }
@@ -90,12 +90,12 @@ export class HistoryQueries {
     limit: number,
     answer: ResultCallback<HistoryResult>,
     now: number,
-    { mayContinue = () => true, ignoresSearch = false }: QueryOptions = {},
+    { mayContinue = () => true, isCatchingUp = false }: QueryOptions = {},
   ): void {
     // the limit for publishes also serves for queries
     if (this.#queries.size >= LIMITS.publishesInFlightMax) return answer(failure('overloaded'));
     // throws if `after` is malformed
-    if (after !== '') parseAfter(parseBefore(after) ?? after);
+    if (after !== '' && parseState(after) === null) parseAfter(parseBefore(after) ?? after);
     const query: HistoryQuery = {
       channel,
       cursor: after,
@@ -105,7 +105,7 @@ export class HistoryQueries {
       gap: null,
       answer,
       mayContinue,
-      ignoresSearch,
+      isCatchingUp,
       searchingSince: null,
       deadlineAt: now + QUERY_TIMES.timeoutMs,
       retryAt: 0,
@@ -239,7 +239,7 @@ export class HistoryQueries {
   }
 
   #waitsForSearch(query: HistoryQuery, { isSearching }: ReadResult, now: number): boolean {
-    if (!isSearching || query.ignoresSearch) return false;
+    if (!isSearching || query.isCatchingUp) return false;
     query.searchingSince ??= now;
     return now - query.searchingSince < QUERY_TIMES.searchWaitMs;
   }
@@ -256,8 +256,12 @@ export class HistoryQueries {
       entries.push(entry);
       query.bytes += entry.data.length;
     }
-    query.gap ??= read.gap?.reason ?? (read.isSearching && !query.ignoresSearch ? 'unknown' : null);
+    query.gap ??= read.gap?.reason ?? (read.isSearching && !query.isCatchingUp ? 'unknown' : null);
     const previous = query.cursor;
+    if (parseState(previous) !== null) {
+      const value = { entries, position, gap: query.gap !== null, isState: true, hasMore: !read.complete };
+      return this.#end(query, { ok: true, value });
+    }
     query.cursor = formatPosition(position);
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
     const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
@@ -269,15 +273,21 @@ export class HistoryQueries {
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(channel: string, request: Pick<Read, 'after' | 'limit' | 'waitedMs'>, now: number): ReadResult | null {
-    const { after, limit, waitedMs } = request;
+  #read(
+    channel: string,
+    request: Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>,
+    now: number,
+  ): ReadResult | null {
+    const { after, limit, waitedMs, isEdited } = request;
     const { localReads } = this.#ports;
     if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
+    const version = parseState(after);
+    if (version !== null) return localReads.state(channel, version);
     const before = parseBefore(after);
     if (before !== null) return this.#readBefore(channel, before, limit);
     return localReads.read(
       channel,
-      { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs },
+      { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs, isEdited },
       now,
     );
   }
@@ -294,8 +304,8 @@ export class HistoryQueries {
   }
 }
 
-function nextRead({ cursor, limit, entries }: HistoryQuery): { after: string; limit: number } {
-  return { after: cursor, limit: limit - entries.length };
+function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): Pick<Read, 'after' | 'limit' | 'isEdited'> {
+  return { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
 }
 
 function failure(code: ErrorCode, message: string = ERROR_MEANINGS[code]): { ok: false; error: ErrorBody } {

@@ -5,6 +5,7 @@
  */
 import { countOfLast, type StartWord } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
+import { messageIdOf } from '../../wire/entry.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -21,10 +22,12 @@ import type { Channel } from '../channel/channel.js';
 import type { ChannelPart } from '../channel/channel-part.js';
 import type { Channels } from '../channel/channels.js';
 import type { Copies } from '../channel/copies.js';
+import { newestEdit, withNewestEdit } from '../channel/edits.js';
 import type { ChannelStore } from '../channel/store.js';
 import type { ClusterClock } from '../clock.js';
 import type { Entry, Gap } from '../types.js';
 import type { LostLogs } from './lost-logs.js';
+import { statePage } from './state-pages.js';
 
 export interface ReadResult {
   /** Sent before the entries; null if nothing is missing. */
@@ -43,6 +46,8 @@ export interface ReadRequest {
   readonly after: StartWord | Position;
   readonly limit: number;
   readonly waitedMs?: number | undefined;
+  /** For history: each message has the data of its newest edit. */
+  readonly isEdited?: boolean | undefined;
 }
 
 /** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
@@ -101,9 +106,9 @@ export class LocalReads {
     if (channel !== undefined) {
       const end = before === undefined ? channel.length : this.#indexOf(channel, before);
       start = this.#startOfLast(channel, end, limit, LIMITS.historyAnswerBytes);
-      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start));
+      const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
       for (let i = start; i < end; i++) reading.add(i);
-      entries = reading.entries;
+      entries = channel.hasEdits ? reading.entries.filter(({ replaces }) => replaces === undefined) : reading.entries;
     }
     const wantsOlder = start === 0 && entries.length < limit;
     let reason: GapReason | null = wantsOlder && this.#mayHaveLostHistory(this.#slotOf(name)) ? 'lost' : null;
@@ -115,6 +120,22 @@ export class LocalReads {
       complete: true,
       isSearching: false,
     };
+  }
+
+  /** The page of the channel's state after this version. Null while the channel is not readable. */
+  state(name: string, after: string): ReadResult | null {
+    const page = this.#channels.isReadable(name) ? statePage(this.#store, name, after) : null;
+    if (page === null) return null;
+    const position = this.head(name);
+    const gap: Gap | null = this.#mayHaveLostHistory(this.#slotOf(name)) ? { reason: 'lost', position } : null;
+    return { ...page, gap, position, isSearching: false };
+  }
+
+  #lengthInHistory(channel: Channel, address: number): number {
+    const entry = this.#store.entries.at(address);
+    const { length } = entry;
+    if (!channel.hasEdits) return length;
+    return newestEdit(this.#store, channel, entry.user, messageIdOf(entry))?.bytes.length ?? length;
   }
 
   #slotOf(name: string): Slot {
@@ -138,7 +159,7 @@ export class LocalReads {
     for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
       const address = channel.at(start - 1)!;
       if (!this.#isVisible(channel, address)) continue;
-      bytes += this.#store.entries.lengthOf(address);
+      bytes += this.#lengthInHistory(channel, address);
       if (bytes > bytesMax) break;
       count++;
     }
@@ -155,7 +176,7 @@ export class LocalReads {
    * Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. Null while
    * the channel is not readable.
    */
-  read(name: string, { after, limit, waitedMs = 0 }: ReadRequest, now: number): ReadResult | null {
+  read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult | null {
     if (!this.#channels.isReadable(name)) return null;
     const channel = this.#store.channel(name);
     if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
@@ -173,7 +194,7 @@ export class LocalReads {
       return { gap, entries: [], position, complete: true, isSearching };
     }
     let afterGap = new Map(position);
-    const reading = new Reading(this.#store, channel, position);
+    const reading = new Reading(this.#store, channel, position, isEdited);
     let i = this.#startAfter(channel, position);
     for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
       if (reading.isAfterHole(i)) {
@@ -268,8 +289,8 @@ export class LocalReads {
     let index = channel.length;
     for (let left = count; index > oldest && left > 0; ) {
       const address = channel.at(--index)!;
-      const { isEndWithoutContent, isErased, isDeletion } = entries.at(address);
-      if (isEndWithoutContent || isErased || isDeletion) continue;
+      const { isEndWithoutContent, isMessage } = entries.at(address);
+      if (isEndWithoutContent || !isMessage) continue;
       // messages that are about to be delivered count too, since their publishers may have been answered
       if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
     }
@@ -320,8 +341,8 @@ export class LocalReads {
   }
 
   #isVisible(channel: Channel, address: number): boolean {
-    const { isDuplicate, isErased, isDeletion } = this.#store.entries.at(address);
-    if (isErased || isDeletion) return false;
+    const { isDuplicate, isMessage } = this.#store.entries.at(address);
+    if (!isMessage) return false;
     if (!this.#store.entries.isDelivered(channel, address)) return false;
     if (!isDuplicate) return true;
     // history shows a duplicate only until readers have an earlier entry of the same message
@@ -340,11 +361,13 @@ class Reading {
   readonly #store: ChannelStore;
   readonly #channel: Channel;
   readonly #position: Map<LogId, number>;
+  readonly #isEdited: boolean;
   #othersOf: LogId | null = null;
   /** The position without the log `#othersOf`, as text. It only changes when an entry of another log follows. */
   #others = '';
 
-  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>) {
+  constructor(store: ChannelStore, channel: Channel, position: Map<LogId, number>, isEdited: boolean) {
+    this.#isEdited = isEdited && channel.hasEdits;
     this.#store = store;
     this.#channel = channel;
     this.#position = position;
@@ -373,16 +396,17 @@ class Reading {
   add(index: number): void {
     const address = this.#channel.at(index)!;
     const { log, deliveredUpTo } = this.#partOf(index);
-    const { s, seq, length, isErased } = this.#store.entryAt(this.#channel, address);
+    const { s, isVoid } = this.#store.entryAt(this.#channel, address);
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
     const isDuplicate = this.#channel.hasDuplicates && this.#readerHas(address);
     this.#position.set(log.id, s);
-    // a numbered entry is sent even if it was deleted, so that its publisher's numbers have no hole
-    if (isDuplicate || (isErased && seq === 0)) return void this.#skipped++;
-    this.#bytes += length;
+    if (isDuplicate || isVoid) return void this.#skipped++;
     if (this.#othersOf !== log.id) this.#others = othersIn(this.#position, log.id);
     this.#othersOf = log.id;
-    this.entries.push(this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others));
+    const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
+    const entry = this.#isEdited ? withNewestEdit(this.#store, this.#channel, stored) : stored;
+    this.#bytes += entry.bytes.length;
+    this.entries.push(entry);
   }
 
   /** At the end of the channel, moves the position past entries that no reader gets. */

@@ -132,6 +132,13 @@ export class ChannelPresence {
     answer({ ok: false, error: error.toBody() });
   }
 
+  /** Whether the user is known not to read a channel that this node serves. The first call for a channel only begins to find out. */
+  hasGone(channel: string, user: string, now: number): boolean {
+    const hasGone = this.#rosters.hasGone(channel, user, now);
+    this.#handleToSelf(now);
+    return hasGone;
+  }
+
   expireQueries(): void {
     this.#queries.expireAll();
   }

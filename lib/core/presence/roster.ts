@@ -37,6 +37,8 @@ export class Roster {
   readonly watchers = new Map<NodeId, number>();
   /** Nodes that were asked for their readers and have not answered. */
   readonly asked = new Set<NodeId>();
+  /** Keys that last while their user is there need the roster until then, even if no node watches it. */
+  neededUntil = 0;
   readonly #ports: RosterPorts;
   readonly #sources = new Map<NodeId, Source>();
   readonly #users = new Map<string, RosterUser>();
@@ -84,6 +86,11 @@ export class Roster {
   /** Whether a node has reported this user, or with `OCCUPANCY` any reader. */
   isReported(subject: string): boolean {
     return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous > 0 : this.#users.has(subject);
+  }
+
+  /** The user is known not to read the channel. */
+  lacks(user: string): boolean {
+    return this.#isSettled && !this.#users.has(user);
   }
 
   /** Returns false if an earlier report is missing. */

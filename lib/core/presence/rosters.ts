@@ -45,6 +45,16 @@ export class Rosters {
     return this.#rosters.get(channel)?.isReported(subject) ?? false;
   }
 
+  hasGone(channel: string, user: string, now: number): boolean {
+    let roster = this.#rosters.get(channel);
+    if (roster === undefined) {
+      roster = this.#create(channel, now);
+      this.#pending.add(roster);
+    }
+    roster.neededUntil = now + PRESENCE_TIMES.leaseMs;
+    return roster.lacks(user);
+  }
+
   onUnwatch(from: NodeId, channel: string): void {
     this.#rosters.get(channel)?.watchers.delete(from);
   }
@@ -85,7 +95,7 @@ export class Rosters {
     const byNode = new Map<NodeId, TrackedChannel[]>();
     for (const roster of this.#rosters.values()) {
       for (const [node, until] of roster.watchers) if (now >= until) roster.watchers.delete(node);
-      if (roster.watchers.size === 0) this.#delete(roster);
+      if (roster.watchers.size === 0 && now >= roster.neededUntil) this.#delete(roster);
       else {
         for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting])) {
           const items = byNode.get(node) ?? [];

@@ -34,6 +34,7 @@ export const ROUTING_LIMITS = {
   hopsMax: 2,
 } as const;
 
+const NOT_UPGRADED = refusal('not-upgraded');
 const INVALID_DATA = refusal(
   'bad-request',
   `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
@@ -54,6 +55,8 @@ export interface PublishRouterPorts {
   owns(slot: Slot): boolean;
   /** This process has just woken from a pause. */
   hasJustWoken(now: number): boolean;
+  /** Another node would drop or misread keys and edits. */
+  hasOldPeer(): boolean;
   append(request: EntryRequest, now: number): void;
   /** Sends the message to the current readers of the channel: to all, as its owner, or only to those on this node. */
   deliverEphemeral(message: Entry, isHereOnly: boolean, now: number): void;
@@ -192,6 +195,7 @@ export class PublishRouter {
 
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
+    if ((request.key ?? request.replaces) !== undefined && this.#ports.hasOldPeer()) return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
     if (this.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     const slot = this.#ports.slotOf(request.channel);

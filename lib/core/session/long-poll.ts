@@ -138,7 +138,7 @@ export class LongPoll<M> implements SessionSink {
         this.#catchUp(index + 1);
       },
       this.#ports.now(),
-      { ignoresSearch: true },
+      { isCatchingUp: true },
     );
     this.#ports.requestFlush();
   }

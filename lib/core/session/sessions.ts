@@ -5,15 +5,15 @@
 
 import { historyPlace } from '../../wire/after.js';
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
-import { deletionsIn } from '../../wire/entry.js';
+import { HistoryMessage } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
-import { formatPosition } from '../../wire/position.js';
 import type { Revocation } from '../../wire/revocations.js';
 import type { Permissions } from '../access/permissions.js';
 import type { HistoryResult, ResultCallback } from '../api.js';
 import type { Feeds } from '../feed/feeds.js';
+import { historyAnswer } from '../history/history-answer.js';
 import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
@@ -35,7 +35,6 @@ export interface SessionsPorts {
   publish(request: AppendRequest, now: number): void;
   history: HistoryQueries['history'];
   readonly presence: ChannelPresence;
-  renderHistory(channel: string, result: HistoryResult): Extract<ServerMessage, { type: 'history' }>['messages'];
   newId(): string;
   /** Asks for a `flush` at the end of this turn. */
   requestFlush(): void;
@@ -134,6 +133,7 @@ export class Sessions {
       pingMs: LIMITS.clientPingMs,
       next: this.#fallbacksOf(session),
       spreadMs: this.spreadMs(),
+      keys: true,
     };
   }
 
@@ -156,16 +156,7 @@ export class Sessions {
       if (session.sink.isInDebt === true) return session.refuse(m, plainError('too-many'));
       if (!this.permissions.maySubscribe(session, channel)) return session.refuse(m, plainError('forbidden'));
       if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
-      const { entries, position, gap } = result.value;
-      const messages = this.#ports.renderHistory(channel, result.value);
-      session.send({
-        type: 'history',
-        ref,
-        messages,
-        position: formatPosition(position),
-        gap,
-        ...deletionsIn(entries),
-      });
+      session.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
     this.#query(session, answer, (done) =>

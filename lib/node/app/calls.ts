@@ -3,18 +3,17 @@
 import { EventEmitter } from 'node:events';
 import type { WritableStream } from 'node:stream/web';
 import type { RevocationResult } from '../../core/access/spread.js';
+import { historyAnswer } from '../../core/history/history-answer.js';
 import type { Core } from '../../core/node.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
-import { deletionsIn, isVisible } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
-import { formatPosition } from '../../wire/position.js';
 import type { History, HistoryOptions, Presence, StartOptions } from '../../wire/queries.js';
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
-import { readHistory, readPresence } from '../core-queries.js';
+import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
@@ -118,9 +117,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     checkPlaces(afterOrBefore.after, afterOrBefore.before);
     const count = Math.min(limit, LIMITS.historyMessagesMax);
     await this.#ready;
-    const { entries, position, gap } = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
-    const messages = entries.filter(isVisible).map(wireMessageOf) as WireMessage<D>[];
-    return { messages, position: formatPosition(position), gap, ...deletionsIn(entries) };
+    const result = await readHistory(this.context, channel, historyPlace(afterOrBefore), count);
+    return historyAnswer(result, (entry) => wireMessageOf(entry) as WireMessage<D>);
+  }
+
+  /** The value of each key of the channel. @throws HalodError */
+  async channelState<D = unknown>(channel: string): Promise<Map<string, D>> {
+    checkChannel(channel);
+    await this.#ready;
+    const { entries } = await readState(this.context, channel);
+    return new Map(entries.map((entry) => [entry.key!, wireMessageOf(entry).data as D]));
   }
 
   /** Deletes a message on all nodes and on disk. Readers of the channel receive `deleted`. @throws HalodError */

@@ -5,13 +5,14 @@ import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
 import { type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
+import { type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
 import { kindOf } from '../../wire/message-kind.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
 import { ceilingMs } from '../../wire/retry.js';
 import type { NodeContext } from '../node-context.js';
 
-export interface AppPublishOptions {
+export interface AppPublishOptions extends KeyFields {
   /** Makes a retry harmless, because a channel keeps only one message with the same id. */
   readonly id?: string;
   /** The user that readers see as the sender. */
@@ -44,7 +45,8 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
     throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
   }
   const encoded = encodeData(data);
-  return { channel, user, explicitId: id ?? '', publisher: '', seq: 0, data: encoded, kind, toNode: toNode as NodeId };
+  const draft = { channel, user, explicitId: id ?? '', publisher: '', seq: 0, data: encoded, kind };
+  return { ...draft, toNode: toNode as NodeId, ...keyFieldsOf(options, kind) };
 }
 
 /** A message without an id gets a random one, or `<publisher>.<seq>` if it is numbered. @throws HalodError */

@@ -8,8 +8,7 @@ import { frameOf } from '../store/records.js';
 
 export async function sendBackup(response: ServerResponse, { core, options }: NodeContext): Promise<void> {
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
-  // 1.0.0-rc.1 can restore it, and 0.1.0 has no command that would try
-  response.write(frameOf(headerOf(options, true)));
+  response.write(frameOf(headerOf(options)));
   const closed = once(response, 'close');
   for (const record of core.channels.backup()) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);

@@ -32,5 +32,5 @@ export function describeUser(request: IncomingMessage, access: Access, context: 
   const session = { user: '', grants, firstConnectedAt, relay: true, movable: false, hidden: true, directUrlOf };
   context.core.openSession({ send, entry() {}, close() {} }, session, context.now()).onClosed(context.now());
   context.requestFlush();
-  return JSON.stringify({ user, ...fallbacks });
+  return JSON.stringify({ user, ...fallbacks, keys: true });
 }

@@ -1,14 +1,14 @@
 /** Handles the HTTP calls: first the checks that all of them share, then a method for each. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { historyAnswer } from '../../core/history/history-answer.js';
 import { historyPlace } from '../../wire/after.js';
-import { deletionsIn, isVisible } from '../../wire/entry.js';
+import { HistoryMessage, historyJson } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkForTypos, checkNames } from '../../wire/nearest.js';
-import { formatPosition } from '../../wire/position.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence } from '../core-queries.js';
@@ -16,7 +16,6 @@ import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { PendingAnswers } from '../transports/backlog.js';
-import { jsonOf } from '../transports/frames.js';
 import { sendBackup } from './backup.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
@@ -288,12 +287,10 @@ export class Router {
       after: afterFrom(call.target.query),
       before: call.target.query.get('before') ?? undefined,
     });
-    const { entries, position, gap } = await readHistory(this.#context, channel, place, limit, call.quotas);
+    const result = await readHistory(this.#context, channel, place, limit, call.quotas);
     // check again, because the client may have been kicked meanwhile
     this.#checkChannel(call, access);
-    const messages = entries.filter(isVisible).map(jsonOf).join(',');
-    const rest = JSON.stringify({ position: formatPosition(position), gap, ...deletionsIn(entries) });
-    sendJson(call.response, 200, `{"messages":[${messages}],${rest.slice(1)}`);
+    sendJson(call.response, 200, historyJson(historyAnswer(result, (entry) => new HistoryMessage(entry))));
   }
 
   /** Deletes the message whose id follows the channel, or the whole history. */

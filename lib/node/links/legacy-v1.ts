@@ -9,6 +9,7 @@
  *   52 for 59   [log, s, user, id, publisher, seq, time, data, others, kind?], or [user, id, time, data] if it is ephemeral
  */
 
+import { parseState } from '../../wire/after.js';
 import { ByteReader, ByteWriter } from '../../wire/bytes.js';
 import type { Data } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
@@ -47,6 +48,8 @@ export function frameFromV1(frame: Uint8Array): Uint8Array {
 }
 
 function messagesToV1(e: EncodedMessage): EncodedMessage[] {
+  // such a node has no keys, and `now` reads no entries
+  if (e[0] === 51 && parseState(e[3] as string) !== null) return [[51, e[1], e[2], 'now', 1]];
   if (e[0] !== 57 && e[0] !== 58 && e[0] !== 59) return [e];
   const m = decodeRouting(e);
   if (m.type === 'feed-entries') return [[47, ...e.slice(1, 4), m.entries.map(entryToV1)]];

@@ -5,7 +5,9 @@
 import { VERSION } from '../version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
-export const FORMAT = 2;
+export const FORMAT = 3;
+/** The same without keys and edits, which 1.0.0-rc.1 reads. */
+const FORMAT_OF_RC1 = 2;
 /** Releases up to 1.0.0-rc.1 read only the field `format`. They write this value, and refuse any other. */
 const OLD_MARK = 1;
 
@@ -36,8 +38,8 @@ export class NewerFormatError extends Error {
 }
 
 export function headerOf({ cluster, slots }: JournalScope, admitsOldReleases = false): Buffer {
-  const format = admitsOldReleases ? OLD_MARK : FORMAT;
-  return Buffer.from(JSON.stringify({ halod: 'history', format, records: FORMAT, release: VERSION, cluster, slots }));
+  const [format, records] = admitsOldReleases ? [OLD_MARK, FORMAT_OF_RC1] : [FORMAT, FORMAT];
+  return Buffer.from(JSON.stringify({ halod: 'history', format, records, release: VERSION, cluster, slots }));
 }
 
 /** Null if the record is not a header. `source` names the file in the error. @throws NewerFormatError */

@@ -60,7 +60,8 @@ interface OpenFile extends JournalFile {
 
 export class JournalFiles implements JournalPort {
   readonly #directory: string;
-  readonly #header: Buffer;
+  readonly #scope: JournalScope;
+  #admitsOldReleases: boolean;
   readonly #events: JournalFilesEvents;
   readonly #stats: JournalFilesStats;
   readonly #lock: DirectoryLock;
@@ -96,8 +97,7 @@ export class JournalFiles implements JournalPort {
           throw new Error(`${path} ${why}; use another directory, or move the history-*.log files out of this one`);
         stats.diskBytes += statSync(path).size;
       }
-      const header = headerOf(scope, allowsGoingBack(directory, files));
-      return new JournalFiles(directory, header, events, stats, lock, files);
+      return new JournalFiles(directory, scope, events, stats, lock, files);
     } catch (error) {
       await lock?.release();
       throw new OptionError('--data', `--data: ${(error as Error).message}`);
@@ -106,14 +106,15 @@ export class JournalFiles implements JournalPort {
 
   private constructor(
     directory: string,
-    header: Buffer,
+    scope: JournalScope,
     events: JournalFilesEvents,
     stats: JournalFilesStats,
     lock: DirectoryLock,
     files: readonly JournalFile[],
   ) {
     this.#directory = directory;
-    this.#header = header;
+    this.#scope = scope;
+    this.#admitsOldReleases = allowsGoingBack(directory, files);
     this.#events = events;
     this.#stats = stats;
     this.#lock = lock;
@@ -160,7 +161,17 @@ export class JournalFiles implements JournalPort {
     if (previous !== null) this.#enqueue(() => this.#syncAndClose(previous));
     this.#currentFile = this.#create();
     this.#knownFiles.add(this.#currentFile.path);
-    this.#write(this.#currentFile, this.#header);
+    this.#write(this.#currentFile, headerOf(this.#scope, this.#admitsOldReleases));
+  }
+
+  /** A release refuses a directory for one header that it does not know, so a file with only that is enough. @throws HistoryError */
+  excludeOldReleases(): void {
+    if (!this.#admitsOldReleases) return;
+    this.#admitsOldReleases = false;
+    const file = this.#create();
+    this.#knownFiles.add(file.path);
+    this.#write(file, headerOf(this.#scope));
+    this.#enqueue(() => this.#syncAndClose(file));
   }
 
   /** Deletes the older files, because the core has written all its history to the new one. */
@@ -285,7 +296,7 @@ export class JournalFiles implements JournalPort {
 }
 
 /**
- * 1.0.0-rc.1 reads today's records, so a directory that it wrote stays open to it. All others are closed to both older releases,
+ * 1.0.0-rc.1 reads today's records until one has a key or an edit, so a directory that it wrote stays open to it until then. All others are closed to both older releases,
  * because 0.1.0 accepts the same headers and would delete the history. Unlike 1.0.0-rc.1, it wrote no file of members.
  */
 function allowsGoingBack(directory: string, files: readonly JournalFile[]): boolean {

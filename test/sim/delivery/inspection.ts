@@ -80,3 +80,8 @@ export class Inspection {
     }
   }
 }
+
+/** False for deletions, deleted messages and edits, which history does not list. */
+export function isListed({ kind, replaces }: Entry): boolean {
+  return kind !== 'deletion' && kind !== 'erased' && replaces === undefined;
+}

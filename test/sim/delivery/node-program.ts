@@ -14,7 +14,7 @@ import type { SessionSink } from '../../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../../lib/core/types.js';
 import type { After, ClientMessage, ServerMessage } from '../../../lib/wire/client.js';
 import { entryFields, messageJson, readJsonFrame, serverJson } from '../../../lib/wire/codec-client.js';
-import { isVisible, positionAfter } from '../../../lib/wire/entry.js';
+import { positionAfter } from '../../../lib/wire/entry.js';
 import type { NodeId } from '../../../lib/wire/ids.js';
 import { formatPosition } from '../../../lib/wire/position.js';
 import { savedMembershipOn } from '../membership/cluster-memory.js';
@@ -23,7 +23,7 @@ import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import { type CallMessage, HttpCalls } from './calls.js';
 import { journalFilesOn, journalOn } from './disk.js';
-import { Inspection, type Removal } from './inspection.js';
+import { Inspection, isListed, type Removal } from './inspection.js';
 
 /** A message between a client and a node on connection `conn` of the client. */
 export type StreamMessage =
@@ -115,7 +115,6 @@ export class DeliveryNodeProgram implements Program {
         tokenLifetimeMs: 86_400_000,
         drainTimeoutMs: 8_000,
         scaling: SCALING_DEFAULTS,
-        renderHistory: () => [],
       },
       this.#nodePorts(key, options),
     );
@@ -205,7 +204,7 @@ export class DeliveryNodeProgram implements Program {
     const done: ResultCallback<HistoryResult> = (result) => {
       if (!result.ok) return;
       const { position } = result.value;
-      const entries = result.value.entries.filter(isVisible);
+      const entries = result.value.entries.filter(isListed);
       answer(entries.map(nameOf), formatPosition(position), entries[0] && positionAfter(entries[0]));
     };
     this.core.history(channel, after, limit, done, now);
@@ -302,7 +301,7 @@ export class DeliveryNodeProgram implements Program {
   #endTurn(now: number): void {
     const { onStored, onRemoved } = this.#options;
     const { inspection } = this;
-    if (onStored !== undefined) for (const entry of inspection.newEntries()) if (isVisible(entry)) onStored(entry);
+    if (onStored !== undefined) for (const entry of inspection.newEntries()) if (isListed(entry)) onStored(entry);
     // a flush may request another one; the limit prevents an endless loop
     for (let round = 0; round < 8 && (this.#flushWanted || this.#calls.endTurn(now)); round++) {
       this.#flushWanted = false;

@@ -4,12 +4,13 @@ import type { SessionHandle } from '../../../lib/core/api.js';
 import type { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
-import { type AppendResult, type Entry, isVisible } from '../../../lib/wire/entry.js';
+import type { AppendResult, Entry } from '../../../lib/wire/entry.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
 import { ARRIVAL_STARTS, Arrival, CHANNEL_SCRIPTS, type ChannelScript } from '../checkers/arrivals.js';
 import type { World } from '../world.js';
 import type { SimProcess } from '../world-hosts.js';
 import { SeededRandom } from '../world-random.js';
+import { isListed } from './inspection.js';
 import { DeliveryNodeProgram } from './node-program.js';
 import { CLIENTS_START_MS } from './scenario.js';
 import type { DeliveryScenario, DeliveryViolation } from './types.js';
@@ -163,7 +164,7 @@ function askHistory(core: Core, channel: string, visit: Visit, now: number): voi
     if (!result.ok) return;
     visit.arrival.onStart(false);
     if (result.value.gap) visit.arrival.onGap();
-    for (const entry of result.value.entries.filter(isVisible)) show(visit.arrival, entry);
+    for (const entry of result.value.entries.filter(isListed)) show(visit.arrival, entry);
   };
   core.history(channel, '', 100, answer, now);
 }

@@ -91,7 +91,6 @@ export class NodeProgram implements Program {
         tokenLifetimeMs: 86_400_000,
         drainTimeoutMs: options.drainTimeoutMs,
         scaling: SCALING_DEFAULTS,
-        renderHistory: () => [],
       },
       this.#nodePorts(key),
     );

@@ -1,0 +1,42 @@
+/** Decides at the owner whether a message may set a key or edit another message. */
+import { ANONYMOUS } from '../../wire/entry.js';
+import { type AppendResult, type Entry, refusal } from '../types.js';
+import { findMessage } from './edits.js';
+import { KEY_BYTES } from './keys.js';
+import type { ChannelStore } from './store.js';
+
+const KEY_EXISTS = refusal('exists');
+const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
+const NEEDS_USER = refusal('bad-request', "`while: 'connected'` needs a user; an app names one with `as`");
+const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
+const NO_MESSAGE = refusal('not-found', 'the history of the channel has no message with the id in `replaces`');
+const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
+const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
+
+/** Null if the message may be stored. */
+export function refusalOfKey({ keys }: ChannelStore, key: string, entry: Entry): AppendResult | null {
+  if (entry.while !== undefined && (entry.user === '' || entry.user === ANONYMOUS)) return NEEDS_USER;
+  const ofChannel = keys.of(entry.channel);
+  const old = ofChannel?.newestOf(key);
+  const hasValue = old !== undefined && old.length > 0;
+  if (entry.ifAbsent && hasValue) return KEY_EXISTS;
+  const isRemoval = entry.data === 'null';
+  const limit = keys.limitOf(entry.channel);
+  if (!hasValue && !isRemoval && (ofChannel?.count ?? 0) >= limit)
+    return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
+  const growth = (isRemoval ? 0 : entry.bytes.length) - (old === undefined ? -KEY_BYTES : old.length);
+  return growth <= 0 || keys.hasRoomFor(growth) ? null : MEMORY_FULL;
+}
+
+/** Null if the message may be stored. `id`: of the message to edit. */
+export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, user }: Entry): AppendResult | null {
+  // all anonymous clients count as one user
+  if (user === ANONYMOUS) return NOT_OWN;
+  const channel = store.channel(name);
+  if (channel === undefined) return NO_MESSAGE;
+  const address = findMessage(store, channel, id, user);
+  if (address === undefined) return findMessage(store, channel, id) === undefined ? NO_MESSAGE : NOT_OWN;
+  const message = store.entryAt(channel, address);
+  if (message.isErased) return WAS_DELETED;
+  return message.tagged?.key === undefined ? null : NOT_EDITABLE;
+}

@@ -1,0 +1,243 @@
+/**
+ * The keys of all channels on this node. When retention removes a keyed entry from its channel, a copy of it is kept here. Kept
+ * entries go to peers, the journal and backups before the logs of their slot, so a node that holds a log has all its values.
+ */
+import { type Entry, messageIdOf } from '../../wire/entry.js';
+import { EntryReader } from '../../wire/entry-bytes.js';
+import { markKept } from '../../wire/entry-head.js';
+import type { Slot } from '../../wire/ids.js';
+import type { Pieces } from '../memory/pieces.js';
+import { matches } from '../pattern.js';
+import { KEY_BYTES, type Kept, Keys, type Newest } from './keys.js';
+import type { ChannelsOptions } from './options.js';
+
+/** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
+const MEMORY_SHARE = 1 / 2;
+
+/**
+ * A keyed message or an edit was stored twice, by two owners. Readers get only one of the two entries, so they may disagree on
+ * whether it is older or newer than another message. `value`: the right one, if the channel cannot tell.
+ */
+export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'replaces'> {
+  readonly since: number;
+  readonly value: Entry | undefined;
+}
+
+export class KeyStore {
+  /** By channel and key, or by channel and edited message. */
+  readonly disputes = new Map<string, Dispute>();
+  readonly #options: ChannelsOptions;
+  readonly #channels = new Map<string, Keys>();
+  /** The kept entries of each slot, by rising number. */
+  readonly #slots = new Map<Slot, Set<Kept>>();
+  readonly #withBound = new Set<Keys>();
+  readonly #reader = new EntryReader();
+  #lastNumber = 0;
+  #bytes = 0;
+  #promisedBytes = 0;
+  #count = 0;
+  #wasUsed = false;
+
+  constructor(options: ChannelsOptions) {
+    this.#options = options;
+  }
+
+  /** Memory that is taken besides the entries in channels. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Number of keys that have a value. */
+  get count(): number {
+    return this.#count;
+  }
+
+  get all(): Iterable<Keys> {
+    return this.#channels.values();
+  }
+
+  /** Channels with values that last only while their user is there. */
+  get withBound(): ReadonlySet<Keys> {
+    return this.#withBound;
+  }
+
+  /** This node has stored a key or an edit, which nodes of wire version 1 and readers of format 2 do not understand. */
+  get wasUsed(): boolean {
+    return this.#wasUsed;
+  }
+
+  of(channel: string): Keys | undefined {
+    return this.#channels.get(channel);
+  }
+
+  keepsIn(slot: Slot): boolean {
+    return this.#slots.has(slot);
+  }
+
+  limitOf(channel: string): number {
+    return this.of(channel)?.limit ?? this.#options.keyLimits.find(({ pattern }) => matches(pattern, channel))!.keys;
+  }
+
+  hasRoomFor(bytes: number): boolean {
+    return this.#promisedBytes + bytes <= this.#options.historyBytesPerNode * MEMORY_SHARE;
+  }
+
+  // what happens to the entries of channels
+
+  /** An entry with tagged fields was added to its channel. `isDisputed`: see `Dispute`. */
+  onAdded(entry: EntryReader, isDisputed: boolean, now: number): void {
+    this.#wasUsed = true;
+    if (isDisputed) this.#dispute(entry, now);
+    else if (this.disputes.size > 0 && this.#dropsDispute(entry)) this.disputes.delete(subjectOf(entry));
+    const key = this.#keyOf(entry);
+    if (key !== undefined) this.#record(key, entry);
+  }
+
+  #dropsDispute(entry: EntryReader): boolean {
+    return !entry.isDuplicate && this.disputes.get(subjectOf(entry))?.value !== undefined;
+  }
+
+  onErased(entry: EntryReader): void {
+    const key = this.#keyOf(entry);
+    if (key !== undefined) this.#record(key, entry);
+  }
+
+  onRemoved(entry: EntryReader): void {
+    const key = this.#keyOf(entry);
+    if (key !== undefined) this.#keep(key, entry);
+  }
+
+  /** An entry that another node has kept, or that is older than all that its channel holds. Returns whether it is news. */
+  onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
+    const key = entry.tagged?.key;
+    if (key === undefined) return false;
+    this.#wasUsed = true;
+    const kept = this.of(entry.channel)?.kept.get(key);
+    if (kept !== undefined && kept.version > entry.version && entry.seq > 0) {
+      // the value is an earlier message of the same publisher, which has a higher version only because it was stored again
+      const { seq, user, publisher } = this.read(kept);
+      const isValue = this.of(entry.channel)!.newestOf(key)!.version === kept.version;
+      const value = this.disputes.get(subjectOf(entry))?.value;
+      if (isValue && entry.isFrom(user, publisher) && entry.seq > (value?.seq ?? seq)) this.#dispute(entry, now, true);
+    }
+    return this.#keep(key, entry, isDeleted || entry.isErased);
+  }
+
+  /** Erases the kept entries that a deletion applies to. Returns their number. */
+  onDeletion(channel: string, id: string | null, stamp: number): number {
+    let erased = 0;
+    for (const [key, kept] of [...(this.of(channel)?.kept ?? [])]) {
+      if (id !== null && kept.id !== id) continue;
+      const entry = this.read(kept);
+      if (entry.isErased || entry.stamp >= stamp) continue;
+      this.#keep(key, entry, true);
+      erased++;
+    }
+    return erased;
+  }
+
+  /** A duplicate does not count, unless it became the value before it was recognised. */
+  #keyOf(entry: EntryReader): string | undefined {
+    const key = entry.tagged?.key;
+    if (key === undefined || !entry.isDuplicate) return key;
+    return this.of(entry.channel)?.newestOf(key)?.version === entry.version ? key : undefined;
+  }
+
+  #dispute(entry: EntryReader, since: number, isRight = false): void {
+    const { channel, user } = entry;
+    const value = isRight ? entry.toEntry(entry.log, channel, '') : undefined;
+    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, value });
+  }
+
+  /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
+  #record(key: string, entry: EntryReader): boolean {
+    const { channel, version, stamp } = entry;
+    const keys = this.of(channel) ?? new Keys(channel, entry.slot, this.limitOf(channel));
+    this.#channels.set(channel, keys);
+    if (keys.newestOf(key) === undefined) this.#bytes += KEY_BYTES;
+    const newest = { key, version, stamp, id: messageIdOf(entry), length: entry.isNull ? 0 : entry.length };
+    return this.#change(keys, () => keys.record(newest, entry.tagged!.while === undefined ? undefined : entry.user));
+  }
+
+  /** Keeps a copy of an entry that its channel does not hold. Returns whether it became the key's value only now. */
+  #keep(key: string, entry: EntryReader, isErased = entry.isErased): boolean {
+    const { channel, version } = entry;
+    const old = this.of(channel)?.kept.get(key);
+    if (old !== undefined && (old.version > version || (old.version === version && !this.#erases(old, isErased))))
+      return false;
+    // memory of its own, because a small part of a shared buffer would hold all of that buffer
+    const bytes = Buffer.allocUnsafeSlow(entry.length);
+    entry.bytes.copy(bytes);
+    markKept(bytes, 0);
+    const copy = this.#reader.read(bytes, 0);
+    if (isErased) copy.erase();
+    const isNew = this.#record(key, copy);
+    const keys = this.of(channel)!;
+    this.#unkeep(keys, key);
+    const kept = { version, id: messageIdOf(copy), bytes, number: ++this.#lastNumber };
+    keys.kept.set(key, kept);
+    this.#slots.set(keys.slot, (this.#slots.get(keys.slot) ?? new Set<Kept>()).add(kept));
+    this.#bytes += bytes.length;
+    return isNew;
+  }
+
+  #erases(old: Kept, isErased: boolean): boolean {
+    return isErased && !this.read(old).isErased;
+  }
+
+  /** Valid until the next call. */
+  read({ bytes }: Kept): EntryReader {
+    return this.#reader.read(bytes, 0);
+  }
+
+  toEntry(kept: Kept): Entry {
+    const entry = this.read(kept);
+    return entry.toEntry(entry.log, entry.channel, '');
+  }
+
+  /** Forgets the key with its kept entry. */
+  forget(keys: Keys, newest: Newest): void {
+    this.#unkeep(keys, newest.key);
+    this.#change(keys, () => keys.forget(newest));
+    this.#bytes -= KEY_BYTES;
+    if (keys.isEmpty) this.#channels.delete(keys.channel);
+  }
+
+  #unkeep(keys: Keys, key: string): void {
+    const kept = keys.kept.get(key);
+    if (kept === undefined) return;
+    keys.kept.delete(key);
+    this.#bytes -= kept.bytes.length;
+    const ofSlot = this.#slots.get(keys.slot)!;
+    ofSlot.delete(kept);
+    if (ofSlot.size === 0) this.#slots.delete(keys.slot);
+  }
+
+  /** Keeps the sums over all channels right. */
+  #change<T>(keys: Keys, change: () => T): T {
+    const { bytes, count } = keys;
+    const result = change();
+    this.#promisedBytes += keys.bytes - bytes;
+    this.#count += keys.count - count;
+    if (keys.bound.size > 0) this.#withBound.add(keys);
+    else this.#withBound.delete(keys);
+    return result;
+  }
+
+  /** Writes the slot's kept entries whose number is above `after`, until `pieces` is `until` long. Returns the last number. */
+  copy(slot: Slot, after: number, until: number, pieces: Pieces): number {
+    let last = after;
+    for (const { number, bytes } of this.#slots.get(slot) ?? []) {
+      if (number <= after) continue;
+      pieces.addBytes(bytes, 0, bytes.length);
+      last = number;
+      if (pieces.length >= until) break;
+    }
+    return last;
+  }
+}
+
+function subjectOf({ channel, user, tagged }: EntryReader): string {
+  // no name has a line break
+  return tagged!.key === undefined ? `${channel}\n${user}\n${tagged!.replaces}` : `${channel}\n${tagged!.key}`;
+}

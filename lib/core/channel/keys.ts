@@ -1,0 +1,109 @@
+/**
+ * The keys of one channel. A keyed message is an entry like any other, and the one with the highest version is the key's value, so
+ * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
+ */
+import type { Slot } from '../../wire/ids.js';
+
+/** Heap bytes of a key, with its places in the maps. */
+export const KEY_BYTES = 500;
+
+/** The newest entry of a key, which may still be in its channel or only be kept. */
+export interface Newest {
+  readonly key: string;
+  readonly version: string;
+  readonly stamp: number;
+  readonly id: string;
+  /** The length of the entry; 0 if it removes the key. */
+  readonly length: number;
+}
+
+/** The newest of a key's entries that retention has removed from the channel. */
+export interface Kept {
+  readonly version: string;
+  readonly id: string;
+  readonly bytes: Buffer;
+  /** Counts the entries that this node has kept, so that a peer is sent only those after the last one that it got. */
+  readonly number: number;
+}
+
+export class Keys {
+  readonly channel: string;
+  readonly slot: Slot;
+  /** How many keys may have a value. */
+  readonly limit: number;
+  readonly kept = new Map<string, Kept>();
+  /** In the order of their versions, unless `#isInOrder` is false. */
+  #newest = new Map<string, Newest>();
+  #isInOrder = true;
+  #lastVersion = '';
+  readonly #removed = new Set<Newest>();
+  readonly #bound = new Map<string, string>();
+  #bytes = 0;
+
+  constructor(channel: string, slot: Slot, limit: number) {
+    this.channel = channel;
+    this.slot = slot;
+    this.limit = limit;
+  }
+
+  /** Number of keys that have a value. */
+  get count(): number {
+    return this.#newest.size - this.#removed.size;
+  }
+
+  get isEmpty(): boolean {
+    return this.#newest.size === 0;
+  }
+
+  /** Memory that the keys take once all their values are kept. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Keys without a value, in the order in which they lost it. */
+  get removed(): ReadonlySet<Newest> {
+    return this.#removed;
+  }
+
+  /** For each value that lasts only while its user is there: that user. */
+  get bound(): ReadonlyMap<string, string> {
+    return this.#bound;
+  }
+
+  newestOf(key: string): Newest | undefined {
+    return this.#newest.get(key);
+  }
+
+  /** Returns false if the key has a newer entry. `boundTo`: see `bound`. */
+  record(entry: Newest, boundTo: string | undefined): boolean {
+    const { key, version, length } = entry;
+    const old = this.#newest.get(key);
+    if (old !== undefined) {
+      // the same entry comes again without its data if it was deleted
+      if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
+      this.forget(old);
+    }
+    this.#newest.set(key, entry);
+    this.#bytes += KEY_BYTES + length;
+    if (version < this.#lastVersion) this.#isInOrder = false;
+    else this.#lastVersion = version;
+    if (length === 0) this.#removed.add(entry);
+    else if (boundTo !== undefined) this.#bound.set(key, boundTo);
+    return true;
+  }
+
+  forget(entry: Newest): void {
+    this.#newest.delete(entry.key);
+    this.#removed.delete(entry);
+    this.#bound.delete(entry.key);
+    this.#bytes -= KEY_BYTES + entry.length;
+  }
+
+  /** The newest entries of all keys, by rising version. */
+  inOrder(): Iterable<Newest> {
+    if (!this.#isInOrder)
+      this.#newest = new Map([...this.#newest].sort(([, a], [, b]) => (a.version < b.version ? -1 : 1)));
+    this.#isInOrder = true;
+    return this.#newest.values();
+  }
+}

@@ -1,0 +1,260 @@
+/** Keys outlive retention and faults, and removed keys stay removed. */
+import test from 'ava';
+import type { HistoryResult } from '../../lib/core/api.js';
+import type { ChannelsOptions } from '../../lib/core/channel/options.js';
+import type { AppendResult } from '../../lib/core/types.js';
+import { type NewMessage, shownFieldsOf } from '../../lib/wire/entry.js';
+import { TestCluster, type TestNode } from './cluster.js';
+
+const SHORT: Partial<ChannelsOptions> = {
+  history: { messages: 2, bytes: 1_000_000, ageMs: 5_000 },
+  emptyChannelTtlMs: 10_000,
+  formerHolderMs: 20_000,
+};
+
+class Cluster extends TestCluster {
+  readonly channels: Partial<ChannelsOptions>;
+
+  constructor(count: number, channels: Partial<ChannelsOptions> = {}) {
+    super();
+    this.channels = { ...SHORT, ...channels };
+    this.startAll(count, { channels: this.channels, slots: 16 });
+    this.run(1_000);
+  }
+
+  get live(): TestNode[] {
+    return this.nodes.filter(({ alive }) => alive);
+  }
+
+  add(records?: Iterable<Uint8Array>): TestNode {
+    const seeds = this.live.slice(0, 1).map(({ index }) => index);
+    const node = this.start({ seeds, channels: this.channels, slots: 16, ...(records && { records }) });
+    this.runUntil(() => this.agreed(this.live.length), 60_000);
+    return node;
+  }
+
+  ownerOf(channel: string): TestNode {
+    return this.live.find(({ core }) => core.channels.isReadable(channel))!;
+  }
+
+  set(key: string, data: unknown, fields: Partial<NewMessage> = {}, node = this.live[0]!): AppendResult {
+    const sent = this.publish(node, 'room', data, undefined, undefined, { key, ...fields });
+    this.runUntil(() => sent.result !== undefined, 10_000);
+    return sent.result!;
+  }
+
+  page(node: TestNode, after: string, channel = 'room'): HistoryResult {
+    const pages: HistoryResult[] = [];
+    node.core.history(channel, after, 1, (result) => void (result.ok && pages.push(result.value)), this.now);
+    this.runUntil(() => pages.length > 0, 5_000);
+    return pages[0]!;
+  }
+
+  state(node = this.live[0]!, channel = 'room'): Record<string, unknown> {
+    const values: Record<string, unknown> = {};
+    for (let after = 'state'; ; ) {
+      const { entries, hasMore } = this.page(node, after, channel);
+      for (const { key, data } of entries) {
+        if (data === 'null') delete values[key!];
+        else values[key!] = JSON.parse(data as string);
+      }
+      if (!hasMore) return values;
+      after = `state-${shownFieldsOf(entries.at(-1)!)!.version}`;
+    }
+  }
+}
+
+const codeOf = (result: AppendResult) => (result.ok ? 'ok' : result.code);
+
+test('values outlive the count and the age of history, and then every node that first held them', (t) => {
+  const cluster = new Cluster(3);
+  for (const [key, value] of [
+    ['a', 1],
+    ['b', 2],
+    ['a', 3],
+    ['c', 4],
+    ['b', null],
+  ] as const)
+    cluster.set(key, value);
+  cluster.run(90_000);
+  t.is(cluster.ownerOf('room').core.channels.store.channel('room'), undefined);
+  for (const first of cluster.live) {
+    cluster.add();
+    cluster.kill(first);
+    cluster.runUntil(() => cluster.agreed(3), 20_000);
+    cluster.run(2_000);
+    t.deepEqual(cluster.state(), { a: 3, c: 4 });
+  }
+});
+
+test('a state that needs many pushes and pages reaches a new node, and comes back from a backup', (t) => {
+  const cluster = new Cluster(1);
+  const wanted = Object.fromEntries(Array.from({ length: 2_500 }, (_, i) => [`k${i}`, `${i}`.padEnd(400, '.')]));
+  const [first] = cluster.nodes;
+  for (const [key, value] of Object.entries(wanted)) cluster.publish(first!, 'room', value, key, undefined, { key });
+  cluster.run(7_000);
+  const backup = Array.from(first!.core.channels.backup(), (record) => Buffer.from(record));
+  t.true(backup.every(({ length }) => length < 300_000));
+  const second = cluster.add();
+  cluster.kill(first!);
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(second), wanted);
+  cluster.kill(second);
+  t.deepEqual(cluster.state(cluster.add(backup)), wanted);
+});
+
+test('a node that comes back with old values brings back no removed key', (t) => {
+  const cluster = new Cluster(3);
+  cluster.set('gone', 1);
+  cluster.set('changed', 1);
+  cluster.run(7_000);
+  const old = Array.from(cluster.live[0]!.core.channels.backup(), (record) => Buffer.from(record));
+  cluster.set('gone', null);
+  cluster.set('changed', 2);
+  cluster.run(90_000);
+  const returned = cluster.add(old);
+  t.deepEqual(cluster.state(), { changed: 2 });
+  cluster.run(2_000);
+  const holds = cluster.live.filter(({ core }) => core.channels.store.keys.of('room')?.newestOf('gone')?.length === 0);
+  t.true(holds.length >= 3 && returned.alive);
+});
+
+test('both sides of a split keep their values, and the later one of a key wins', (t) => {
+  const cluster = new Cluster(2);
+  const [a, b] = cluster.nodes as [TestNode, TestNode];
+  cluster.set('removed', 0);
+  cluster.cut(a, b);
+  cluster.run(15_000);
+  for (const [node, side] of [
+    [a, 'a'],
+    [b, 'b'],
+  ] as const) {
+    for (const key of ['both', side, 'x', 'y']) t.is(codeOf(cluster.set(key, side, {}, node)), 'ok');
+  }
+  cluster.set('removed', null, {}, a);
+  cluster.run(70_000);
+  cluster.heal();
+  cluster.runUntil(() => cluster.agreed(2), 60_000);
+  cluster.run(2_000);
+  const wanted = { both: 'b', a: 'a', b: 'b', x: 'b', y: 'b' };
+  t.deepEqual(cluster.state(a), wanted);
+  cluster.kill(cluster.ownerOf('room'));
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(), wanted);
+});
+
+test('a former holder gives up its values, and gets the present ones when it is a holder again', (t) => {
+  const cluster = new Cluster(2, { copies: 2 });
+  const rooms = Array.from({ length: 24 }, (_, i) => `room${i}`);
+  const setAll = (data: number) => {
+    for (const room of rooms) cluster.publish(cluster.nodes[0]!, room, data, undefined, undefined, { key: `k${data}` });
+    cluster.run(7_000);
+  };
+  setAll(1);
+  const added = [cluster.add(), cluster.add()];
+  setAll(2);
+  cluster.run(60_000);
+  t.is(
+    cluster.live.reduce((sum, { core }) => sum + core.channels.store.keys.count, 0),
+    2 * 2 * rooms.length,
+  );
+  for (const node of [...added, cluster.nodes[0]!]) {
+    cluster.kill(node);
+    cluster.run(15_000);
+  }
+  for (const room of rooms) t.deepEqual(cluster.state(cluster.nodes[1], room), { k1: 1, k2: 2 }, room);
+});
+
+test('at the limit a new key is refused, but a key may change or make room', (t) => {
+  const cluster = new Cluster(1, { keyLimits: [{ pattern: '*', keys: 2 }] });
+  const codes = [
+    ['a', 1],
+    ['b', 1],
+    ['c', 1],
+    ['a', 2],
+    ['b', null],
+    ['c', 3],
+  ] as const;
+  t.deepEqual(
+    codes.map(([key, value]) => codeOf(cluster.set(key, value))),
+    ['ok', 'ok', 'keys-full', 'ok', 'ok', 'ok'],
+  );
+  t.deepEqual(cluster.state(), { a: 2, c: 3 });
+});
+
+test('a full node evicts messages but no value, and refuses keys beyond half its memory', (t) => {
+  const cluster = new Cluster(1, {
+    historyBytesPerNode: 400_000,
+    history: { messages: 1_000, bytes: 1e6, ageMs: 1e6 },
+  });
+  const value = 'x'.repeat(10_000);
+  const stored = Array.from({ length: 30 }, (_, i) => `k${i}`).filter((key) => cluster.set(key, value).ok);
+  t.is(stored.length, 18);
+  for (let i = 0; i < 100; i++) cluster.publish(cluster.nodes[0]!, `other${i}`, value);
+  cluster.run(3_000);
+  t.true(cluster.nodes[0]!.core.channels.store.bytes <= 400_000);
+  t.deepEqual(Object.keys(cluster.state()), stored);
+});
+
+test('of two publishes with ifAbsent one is stored, and its retry succeeds too', (t) => {
+  const cluster = new Cluster(3);
+  const claim = (user: string) => codeOf(cluster.set('editor', user, { ifAbsent: true, user, explicitId: user }));
+  t.deepEqual(['ann', 'bob', 'ann'].map(claim), ['ok', 'exists', 'ok']);
+  cluster.set('editor', null);
+  t.is(claim('bob'), 'ok');
+});
+
+test('a key that lasts while its user is connected survives the owner, and goes with the last connection', (t) => {
+  const cluster = new Cluster(3);
+  const owner = cluster.ownerOf('room');
+  const other = cluster.live.find((node) => node !== owner)!;
+  const tabs = [0, 1].map(() => cluster.connect(other, 'ann', { relay: true }).session);
+  for (const tab of tabs) tab.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  cluster.set('cursor', 1, { while: 'connected', user: 'ann' });
+  cluster.set('name', 'Ann', { user: 'ann' });
+  cluster.run(7_000);
+  cluster.kill(owner);
+  tabs[0]!.onClosed(cluster.now);
+  cluster.run(30_000);
+  t.deepEqual(cluster.state(), { cursor: 1, name: 'Ann' });
+  tabs[1]!.onClosed(cluster.now);
+  cluster.run(4_000);
+  t.deepEqual(cluster.state(), { name: 'Ann' });
+  t.is(codeOf(cluster.set('cursor', 1, { while: 'connected' })), 'bad-request');
+});
+
+test('deleting a message removes its key, and deleting all clears the state, even if they have left the history', (t) => {
+  const cluster = new Cluster(3);
+  const remove = (id: string | null) => {
+    cluster.publish(cluster.live[0]!, 'room', id, undefined, 'deletion');
+    cluster.run(100);
+  };
+  for (const key of ['a', 'b', 'c', 'd', 'e']) cluster.set(key, 'secret', { explicitId: key });
+  remove('a');
+  remove('e');
+  t.deepEqual(Object.keys(cluster.state()), ['b', 'c', 'd']);
+  remove(null);
+  t.deepEqual(cluster.state(), {});
+  for (const { core } of cluster.live)
+    t.false(Buffer.concat(Array.from(core.channels.backup(), (r) => Buffer.from(r))).includes('secret'));
+});
+
+test('the state shows the committed value while a newer one waits for its copies', (t) => {
+  const cluster = new Cluster(3);
+  cluster.set('a', 1);
+  cluster.run(100);
+  const owner = cluster.ownerOf('room');
+  cluster.dropsFramesSilently = true;
+  for (const other of cluster.live) if (other !== owner) cluster.cut(owner, other);
+  for (const key of ['a', 'b']) cluster.publish(owner, 'room', 2, undefined, undefined, { key });
+  t.deepEqual(owner.core.channels.store.keys.count, 2);
+  t.deepEqual(cluster.state(owner), { a: 1 });
+});
+
+test('old removals are forgotten, and with the last one the channel', (t) => {
+  const cluster = new Cluster(1, { removedKeyTtlMs: 20_000 });
+  cluster.set('a', 1);
+  cluster.set('a', null);
+  cluster.run(120_000);
+  t.is(cluster.nodes[0]!.core.channels.store.bytes, 0);
+});

@@ -1,0 +1,94 @@
+/** Edits and keys through the doors of real nodes. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { call, post, startCluster, startNode, TestSocket } from './running.js';
+
+const dataOf = ({ data }: { data: unknown }) => data;
+
+test('history lists the newest version in the place of the first, on every node and however it is paged', async (t) => {
+  const nodes = await startCluster(t, 3, { history: 3 });
+  const [node] = nodes;
+  const first = await node!.publish('room', 'helo', { as: 'ann' });
+  const second = await node!.publish('room', 'second');
+  for (const text of ['hell', 'hello?', 'hello!', 'hello'])
+    await node!.publish('room', text, { as: 'ann', replaces: first.id });
+  for (const each of nodes) {
+    const latest = await each.history('room');
+    t.deepEqual(latest.messages.map(dataOf), ['hello', 'second']);
+    t.like(latest.messages[0], { id: first.id, position: first.position, user: 'ann' });
+    t.true(latest.messages[0]!.edited! >= latest.messages[1]!.time);
+    t.deepEqual((await each.history('room', { before: second.position })).messages.map(dataOf), ['hello']);
+    t.deepEqual((await call(each, '/v1/history/room?after=start')).body.messages.map(dataOf), ['hello', 'second']);
+    const later = (await call(each, `/v1/history/room?after=${second.position}`)).body;
+    t.deepEqual(later.messages, []);
+    t.like(later.edited.at(-1), { replaces: first.id, data: 'hello', version: latest.messages[0]!.version });
+  }
+});
+
+test('a reader that comes back gets the message and then its edit', async (t) => {
+  const node = await startNode(t);
+  const { id } = await node.publish('room', 1);
+  await node.publish('room', 2, { replaces: id });
+  const socket = await new TestSocket(t, `${node.url}/v1/ws?user=bob`).opened();
+  socket.send({ type: 'subscribe', channel: 'room', last: 1 });
+  t.like(await socket.waitFor('message', 2), { data: 2, replaces: id });
+  t.like(socket.of('message')[0], { data: 1, id });
+  t.deepEqual((await call(node, '/v1/poll?channel=room&after=start')).body.messages.map(dataOf), [1, 2]);
+});
+
+test('only its sender edits a message, and only while it is there', async (t) => {
+  const node = await startNode(t);
+  const { id } = await node.publish('room', 'mine', { as: 'ann' });
+  const keyed = await node.publish('room', 1, { key: 'a', as: 'ann' });
+  const edit = (replaces: string, as: string) => node.publish('room', 'secret', { replaces, as });
+  await t.throwsAsync(edit(id, 'bob'), { code: 'forbidden' });
+  await t.throwsAsync(edit('other', 'ann'), { code: 'not-found' });
+  await t.throwsAsync(edit(keyed.id, 'ann'), { code: 'bad-request' });
+  await t.throwsAsync(edit((await edit(id, 'ann')).id, 'ann'), { code: 'not-found' });
+  await node.deleteMessage('room', id);
+  await t.throwsAsync(edit(id, 'ann'), { code: 'deleted' });
+  t.false(JSON.stringify(await node.history('room', { after: 'start' })).includes('secret'));
+});
+
+test('fields that do not go together are refused alike over HTTP and in the process', async (t) => {
+  const node = await startNode(t);
+  const wrong = [
+    { key: '' },
+    { key: 1 },
+    { key: 'x'.repeat(256) },
+    { key: 'a', replaces: 'b' },
+    { key: 'a', while: 'here' },
+    { key: 'a', end: true },
+    { key: 'a', ifAbsent: true, keep: false },
+    { ifAbsent: true },
+    { replaces: 'b', keep: false },
+  ];
+  for (const fields of wrong) {
+    const { body } = await post(node, '/v1/publish', { channel: 'room', data: 1, ...fields });
+    t.is(body.error?.code, 'bad-request', JSON.stringify(fields));
+    await t.throwsAsync(node.publish('room', 1, fields as object), { code: 'bad-request' });
+  }
+});
+
+test('values of any kind come back from --data after their messages have left the history', async (t) => {
+  const data = await mkdtemp(join(tmpdir(), 'halod-keys-'));
+  const values = new Map<string, unknown>([
+    ['__proto__', { a: 1 }],
+    ['grüße 🌍', 'é'],
+    ['bytes', Buffer.of(0, 255)],
+  ]);
+  const first = await startNode(t, { data, history: 1 });
+  for (const [key, value] of values) await first.publish('room', value, { key });
+  await first.publish('room', 'no key');
+  await first.close();
+  for (let start = 0; start < 2; start++) {
+    const node = await startNode(t, { data, history: 1 });
+    const state = await node.channelState('room');
+    state.set('bytes', Buffer.from(state.get('bytes') as Uint8Array));
+    t.deepEqual(state, values);
+    await node.close();
+  }
+  await rm(data, { recursive: true });
+});
