@@ -1,7 +1,26 @@
 /** All cases of the workload `scale`, in the order in which they run. */
 import type { ScaleCase } from './case.js';
 import { fanout } from './cases/fanout.js';
+import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { leaving } from './cases/leaving.js';
+import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
+import { backup, handover, joining, newChannels } from './cases/moving-history.js';
 import { presence } from './cases/presence.js';
 
-export const SCALE_CASES: readonly ScaleCase[] = [fanout, leaving, presence];
+export const SCALE_CASES: readonly ScaleCase[] = [
+  fanout,
+  leaving,
+  presence,
+  eviction,
+  smallChannels,
+  compaction,
+  expiry,
+  page,
+  catchUp,
+  deletion,
+  clearing,
+  backup,
+  newChannels,
+  handover,
+  joining,
+];
