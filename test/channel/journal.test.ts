@@ -20,9 +20,10 @@ function startNode() {
   // during a rewrite, `former` has the records of the old journal, which is deleted when the new one is complete
   let [former, current]: Uint8Array[][] = [[], []];
   let rewrites = 0;
+  const slices = new Slices(() => undefined);
   const channels = new Channels(OPTIONS, SELF, {
     send: () => undefined,
-    slices: new Slices(() => undefined),
+    slices,
     random: new SeededRandom(1),
     journal: {
       append: (record) => void current!.push(record.slice()),
@@ -46,11 +47,11 @@ function startNode() {
     ownershipChanged: () => undefined,
     log: () => undefined,
   });
-  return { channels, records: () => [...former!, ...current!], rewrites: () => rewrites };
+  return { channels, slices, records: () => [...former!, ...current!], rewrites: () => rewrites };
 }
 
 test('messages that arrived while the journal was rewritten are restored, and no record counts as damaged', (t) => {
-  const { channels, records, rewrites } = startNode();
+  const { channels, slices, records, rewrites } = startNode();
   channels.restore([], 0);
   channels.setTable(TABLE, [SELF], 0);
   let acknowledged = 0;
@@ -65,6 +66,7 @@ test('messages that arrived while the journal was rewritten are restored, and no
     const entry = newEntry({ ...from, channel: `room:${i % 20}`, data: JSON.stringify('.'.repeat(1_000)) });
     channels.append({ entry, firstTriedAt: now, done }, now);
     channels.flush(now);
+    slices.run(now);
   }
   t.true(rewrites() > 0);
   const { messages, damaged } = startNode().channels.restore(records(), 20_000);

@@ -16,6 +16,9 @@ import { entryOf, successOf, type WaitingPublish } from './waiting-publish.js';
 /** Shared, so it must not be changed. */
 const NO_ENTRIES: Entry[] = [];
 
+/** Going through this many entries costs no more than skipping them. */
+const SHORT_CHANNEL = 8;
+
 export class Delivery {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
@@ -148,7 +151,8 @@ export class Delivery {
   #catchUp(channel: Channel, now: number): void {
     const { entries } = this.#store;
     const hasReaders = this.#ports.hasReaders(channel.name);
-    if (!hasReaders || channel.isBeingTakenOver) this.#skipUnread(channel, hasReaders);
+    if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
+      this.#skipUnread(channel, hasReaders);
     let isBehind = false;
     let isHeldUp = false;
     for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
@@ -186,7 +190,7 @@ export class Delivery {
     if (channel.parts.some(({ log, last, deliveredUpTo }) => last > deliveredUpTo && last > log.committed)) return;
     let index = hasFeed ? channel.length - 1 : channel.length;
     while (hasFeed && channel.hasEnded && index > 0 && !entries.at(channel.at(index)!).isEnd) index--;
-    if (index <= 0) return;
+    if (index === 0) return;
     const stamp = entries.stampOf(channel.at(index - 1)!);
     for (const part of channel.parts) {
       const next = entries.firstOf(channel, part.log, index);
