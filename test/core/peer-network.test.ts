@@ -5,7 +5,7 @@ import type { NodeId } from '../../lib/wire/ids.js';
 
 const [A, B] = ['a' as NodeId, 'b' as NodeId];
 
-test('all members speak a version once the latest link with each of them has', (t) => {
+test('a member counts as old for as long as its latest link was of the older version', (t) => {
   const network = new PeerNetwork(new ClusterClock(() => 0), {
     urlOf: (peer) => `http://${peer}`,
     livePeers: () => [A, B],
@@ -16,12 +16,10 @@ test('all members speak a version once the latest link with each of them has', (
     requestFlush: () => undefined,
   });
   network.onLinkUp(A, 2, 0);
-  t.false(network.allSpeak(2), 'b has had no link');
+  t.false(network.hasOldPeer, 'a member that is about to link refuses no publish');
   network.onLinkUp(B, 1, 0);
-  t.false(network.allSpeak(2));
-  network.onLinkUp(B, 2, 0);
   network.onLinkDown(B, false);
-  t.true(network.allSpeak(2), 'an idle link that is closed changes nothing');
-  network.onLinkUp(A, 1, 0);
-  t.false(network.allSpeak(2), 'a has gone back to the older release');
+  t.true(network.hasOldPeer, 'an idle link that is closed changes nothing');
+  network.onLinkUp(B, 2, 0);
+  t.false(network.hasOldPeer);
 });
