@@ -24,6 +24,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   ws: ['node', 'client'],
   '@libp2p/crypto': ['node'],
+  pg: ['node'],
+  redis: ['node'],
+  '@platformatic/kafka': ['node'],
   jose: ['node', 'cli'],
   'prom-client': ['node'],
   commander: ['cli'],
