@@ -1,6 +1,7 @@
 /** `import { createNode } from 'halod'`: a node inside your own server. */
 export type { AllOptions as NodeOptions, GivenOptions } from './config/options.js';
 export { OptionError } from './config/options.js';
+export type { SourceBatch, SourceEntry, SourceOptions } from './config/source.js';
 export type { RevocationResult } from './core/access/spread.js';
 export type { ClusterInfo, DrainProgress, NodeInfo, NodeState } from './core/api.js';
 export type { Core as NodeCore } from './core/node.js';

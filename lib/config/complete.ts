@@ -10,6 +10,7 @@ import { Networks } from './networks.js';
 import { nodeUrlOf } from './node-url.js';
 import { DEFAULTS, type GivenOptions, type NodeOptions, OPTIONS, OptionError } from './options.js';
 import { readSockets } from './sockets.js';
+import { checkSources } from './source-options.js';
 import { readValue } from './values.js';
 
 /**
@@ -100,6 +101,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   if (options.tokenJwks !== '') checkKeySet(options);
   readChannelPatterns(options.channels);
   readSockets(options.sockets);
+  checkSources(options.sources);
   checkEvents(options);
   checkTls(options);
   checkAuthUrl(options);

@@ -15,6 +15,8 @@ export type OptionKind =
   /** Seconds, or with a unit: `500ms`, `30s`, `5m`, `1h`, `2d`. Kept in milliseconds. */
   | { readonly type: 'duration'; readonly minMs: number; readonly maxMs: number }
   | { readonly type: 'choice'; readonly choices: readonly string[] }
+  /** A list, or its JSON, see source.ts. It is never printed, because URLs may contain passwords. */
+  | { readonly type: 'sources' }
   /** An object, or its JSON, with options for each channel pattern, see channel-rules.ts. */
   | { readonly type: 'channels' };
 

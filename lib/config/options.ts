@@ -21,6 +21,7 @@ import {
 } from './kinds.js';
 import { LIMIT_OPTIONS } from './limit-options.js';
 import { SECURITY_OPTIONS } from './security-options.js';
+import type { SourceOptions } from './source.js';
 
 /** What happens to a publish while fewer than `acks` nodes are up. `auto` accepts it only in clusters of one or two nodes. */
 export type WhenShort = 'auto' | 'accept' | 'refuse';
@@ -73,6 +74,8 @@ export interface NodeOptions {
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
   readonly keys: number;
+  /** Queues whose entries become messages. Give every node the same ones. */
+  readonly sources: readonly SourceOptions[];
   readonly weight: number;
   readonly zone: string;
   /**
@@ -301,6 +304,14 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     help: 'whether to accept or refuse publishes while fewer than --acks nodes are up; auto accepts them in clusters of one or two',
   }),
   ...HISTORY_OPTIONS,
+  option('sources', {
+    name: 'sources',
+    placeholder: 'JSON',
+    kind: { type: 'sources' },
+    default: [],
+    group: 'delivery',
+    help: 'PostgreSQL tables, Redis streams and Kafka topics whose entries become messages; set it on all nodes',
+  }),
   ...SECURITY_OPTIONS,
   ...LIMIT_OPTIONS,
   option('idleTimeoutMs', {

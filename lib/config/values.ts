@@ -40,7 +40,8 @@ const CONTROL_CHARACTER = /\p{Cc}/u;
 export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: string): unknown {
   const { kind } = spec;
   const fail = (expected: string): never => {
-    const shown = kind.type === 'secrets' ? 'its value' : typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw);
+    const isSecret = kind.type === 'secrets' || kind.type === 'sources';
+    const shown = isSecret ? 'its value' : typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw);
     throw new OptionError(source, `${source}: ${shown} is not ${expected}`);
   };
   switch (kind.type) {
@@ -80,6 +81,10 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
     case 'channels': {
       const value = typeof raw === 'string' ? parseJson(raw) : raw;
       return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : fail(describeKind(kind));
+    }
+    case 'sources': {
+      const value = typeof raw === 'string' ? parseJson(raw) : raw;
+      return Array.isArray(value) ? value : fail(describeKind(kind));
     }
     case 'secrets': {
       const items: unknown = typeof raw === 'string' ? [raw] : raw;
@@ -129,6 +134,8 @@ export function describeKind(kind: OptionKind): string {
       return `a list of at most ${kind.itemsMax} texts, none of them empty`;
     case 'channels':
       return 'an object of patterns, such as {"typing:*": {"history": 0}}';
+    case 'sources':
+      return 'a list such as [{"name": "orders", "url": "redis://127.0.0.1", "stream": "orders", "channel": "orders"}]';
     case 'secrets':
       return `1 to ${LIMITS.secretsMax} secrets of at most ${LIMITS.secretBytesMax} bytes without control characters`;
   }

@@ -10,6 +10,7 @@ import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { DirectUrls } from './direct-urls.js';
 import type { Quotas } from './limits/quotas.js';
+import type { SourceList } from './sources/status.js';
 import type { Stats } from './stats.js';
 import type { ClientBacklogs } from './transports/backlog.js';
 import type { Pinger } from './transports/pinger.js';
@@ -34,6 +35,8 @@ export interface NodeContext {
   readonly pinger: Pinger;
   readonly expiry: TokenExpiry;
   readonly boundary: Boundary;
+  /** Null if no source is configured. */
+  readonly sources: SourceList | null;
   /** The core's monotonic clock, in milliseconds. */
   now(): number;
   /** Call it after each call to the core, so that the core's output is sent at the end of this turn of the event loop. */

@@ -28,6 +28,7 @@ import { createLog, type Log } from './log.js';
 import type { NodeContext } from './node-context.js';
 import { CryptoRandom } from './random.js';
 import { Scheduler } from './scheduler.js';
+import type { Sources } from './sources/sources.js';
 import { Stats } from './stats.js';
 import { Disk } from './store/disk.js';
 import { ClientBacklogs } from './transports/backlog.js';
@@ -82,6 +83,7 @@ export class Node extends AppCalls {
   #context!: NodeContext;
   #secrets!: readonly Uint8Array[];
   #disk: Disk | null = null;
+  #sources: Sources | null = null;
   #failure: Error | null = null;
   #startedAt = 0;
   #hasStartedOver = false;
@@ -186,6 +188,10 @@ export class Node extends AppCalls {
       });
       await this.#accessControl.start();
       this.#context = this.#createContext();
+      if (options.sources.length > 0) {
+        const { Sources } = await import('./sources/sources.js');
+        this.#sources = await Sources.load(this.#context, (text, key) => this.#warnings.warnOfCluster(text, key));
+      }
       await this.#listeners.prepare(this.#context, { accept: (ws, request) => this.#links.accept(ws, request) });
     } catch (error) {
       await this.#disk?.close();
@@ -231,6 +237,7 @@ export class Node extends AppCalls {
       this.#core.start(this.#scheduler.now());
       this.#scheduler.start();
       this.#listeners.serve();
+      this.#sources?.start();
     });
     this.#log('node', `${this.id} generation ${this.#identity.generation} at ${this.#url}`);
     const slowStart = setTimeout(() => {
@@ -337,6 +344,9 @@ export class Node extends AppCalls {
       get core() {
         return node.#core;
       },
+      get sources() {
+        return node.#sources;
+      },
       ...this.#accessControl.contextParts(this.#identity),
       options: this.options,
       url: this.#url,
@@ -403,6 +413,7 @@ export class Node extends AppCalls {
   }
 
   async #stopNow(): Promise<void> {
+    this.#sources?.stop();
     this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());
     this.#pinger.shutDown();
     this.#scheduler.stop();

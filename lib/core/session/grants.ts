@@ -26,6 +26,7 @@ export function mayPublish(grants: Grants, user: string, channel: string): boole
  * begins with the same character allows them.
  */
 function allows(patterns: readonly string[] | 'all', user: string, channel: string): boolean {
+  if (isOfSource(channel)) return false;
   if (patterns === 'all') return true;
   const isPrivate = isForApps(channel) || (channel.startsWith('@') && !isOwn(user, channel));
   return patterns.some((pattern) => (!isPrivate || pattern[0] === channel[0]) && matches(pattern, channel));
@@ -34,6 +35,13 @@ function allows(patterns: readonly string[] | 'all', user: string, channel: stri
 /** Whether the channel is for messages between apps. Adapters use them. */
 export function isForApps(channel: string): boolean {
   return channel.startsWith('#');
+}
+
+/** Begins the channels in which nodes keep the positions of sources. No client and no app may read them or publish to them. */
+export const SOURCE_PREFIX = '#source:';
+
+export function isOfSource(channel: string): boolean {
+  return channel.startsWith(SOURCE_PREFIX);
 }
 
 function isOwn(user: string, channel: string): boolean {

@@ -228,6 +228,24 @@ const CALLS_BY_PATH = {
       }),
     }),
   },
+  sources: {
+    method: 'GET',
+    path: '/v1/sources',
+    summary: 'see which node reads each source, and how far it is',
+    answer: object({
+      sources: list(
+        object({
+          name: TEXT,
+          node: TEXT,
+          state: { ...TEXT, description: 'starting, running, retrying or waiting' },
+          lag: { type: ['integer', 'null'], description: 'entries that are not published yet' },
+          error: { type: ['string', 'null'] },
+          skipped: { ...COUNT, description: 'entries that could not become messages' },
+          losses: { ...COUNT, description: 'how often the source had dropped entries that were not read' },
+        }),
+      ),
+    }),
+  },
   backup: {
     method: 'GET',
     path: '/v1/backup',

@@ -2,6 +2,7 @@
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { ChannelStats } from '../../core/api.js';
 import type { NodeContext } from '../node-context.js';
+import type { SourceStatus } from '../sources/status.js';
 import type { Stats } from '../stats.js';
 
 type CounterName = { [K in keyof Stats]: Stats[K] extends number ? K : never }[keyof Stats];
@@ -57,9 +58,22 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
   ['halod_two_owners_total', 'Batches from another node that believed it owned a slot of this node', 'twoOwners'],
 ];
 
+/** Only the node that runs a source reports it. */
+const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (status: SourceStatus) => number | null])[] =
+  [
+    [
+      'halod_source_running',
+      '1 while the source is read and its entries are published',
+      (s) => Number(s.state === 'running'),
+    ],
+    ['halod_source_lag', 'Entries of the source that are not published yet', (s) => s.lag],
+    ['halod_source_skipped_total', 'Entries of the source that could not become messages', (s) => s.skipped],
+    ['halod_source_losses_total', 'How often the source had dropped entries that were not read', (s) => s.losses],
+  ];
+
 /** The metrics of halod itself, without those of Node.js. */
 export const METRIC_NAMES: readonly string[] = [
-  ...new Set([...COUNTERS, ...FROM_CHANNELS].map(([name]) => name)),
+  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...FROM_SOURCES].map(([name]) => name)),
   'halod_disk_bytes',
   'halod_disk_sync_seconds',
   'halod_sockets',
@@ -121,6 +135,7 @@ export class Metrics {
       'Number of nodes that the cluster needs; every node reports the same value',
     );
     const ready = gauge('halod_ready', '1 while this node serves clients');
+    this.#addSources(registry, Counter, Gauge);
     this.#collect = () => {
       const { core, stats } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time
@@ -146,5 +161,19 @@ export class Metrics {
       ready.set(core.state === 'serving' ? 1 : 0);
     };
     return registry;
+  }
+
+  #addSources(registry: Registry, counter: typeof Counter, gauge: typeof Gauge): void {
+    for (const [name, help, from] of FROM_SOURCES) {
+      const collect = (): void => {
+        metric.reset();
+        for (const status of this.#context.sources?.listLocal() ?? []) {
+          const value = from(status);
+          if (value !== null) metric.inc({ source: status.name }, value);
+        }
+      };
+      const options = { name, help, registers: [registry], labelNames: ['source'], collect };
+      const metric = name.endsWith('_total') ? new counter(options) : new gauge(options);
+    }
   }
 }

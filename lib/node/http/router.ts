@@ -95,6 +95,7 @@ export class Router {
       locate: (call) => this.#locate(call),
       user: (call) => this.#user(call),
       cluster: (call) => this.#cluster(call),
+      sources: (call) => this.#sources(call),
       backup: (call) => this.#backup(call),
       drain: (call) => this.#drain(call),
       disconnect: (call) => this.#revoke(call, disconnect),
@@ -328,6 +329,11 @@ export class Router {
     // a client with a valid token may see the nodes; if clients need no token, only apps may
     if (!this.#context.authenticator.requiresTokens) this.#context.authenticator.requireApp(access);
     this.#answer(call, () => JSON.stringify(this.#context.core.cluster()));
+  }
+
+  async #sources(call: Call): Promise<void> {
+    this.#context.authenticator.requireApp(await this.#admit(call));
+    sendJson(call.response, 200, JSON.stringify({ sources: (await this.#context.sources?.list()) ?? [] }));
   }
 
   async #backup(call: Call): Promise<void> {

@@ -1,0 +1,50 @@
+/** Checks the option `sources`. */
+import { suggestion } from '../wire/nearest.js';
+import { OptionError } from './options.js';
+import type { SourceOptions } from './source.js';
+
+/** The key that says what to read, by the scheme of the URL. */
+const KEY_OF_SCHEME: ReadonlyMap<string, string> = new Map([
+  ['postgres:', 'table'],
+  ['postgresql:', 'table'],
+  ['redis:', 'stream'],
+  ['rediss:', 'stream'],
+  ['kafka:', 'topic'],
+  ['kafkas:', 'topic'],
+]);
+const NAME = /^[\w.-]{1,48}$/;
+const CHANNEL_TEMPLATE = /^(?:[^{}\p{Cc}]|\{[^{}\p{Cc}]+\}){1,255}$/u;
+
+/** No error shows a URL, because it may contain a password. @throws OptionError */
+export function checkSources(sources: readonly SourceOptions[]): void {
+  const names = new Set<string>();
+  for (const [index, source] of sources.entries()) {
+    const given = (source ?? {}) as unknown as Readonly<Record<string, unknown>>;
+    const { name } = given;
+    const hasName = typeof name === 'string' && NAME.test(name);
+    const problem = !hasName
+      ? 'name must have 1 to 48 letters, digits, dots, dashes or underscores'
+      : names.has(name)
+        ? 'another source has the same name'
+        : problemOf(given);
+    if (problem !== null)
+      throw new OptionError('sources', `sources: ${hasName ? name : `no. ${index + 1}`}: ${problem}`);
+    names.add(name as string);
+  }
+}
+
+function problemOf(source: Readonly<Record<string, unknown>>): string | null {
+  const { channel, url, read } = source;
+  if (typeof read !== 'function') {
+    const key = typeof url === 'string' && URL.canParse(url) ? KEY_OF_SCHEME.get(new URL(url).protocol) : undefined;
+    if (key === undefined)
+      return 'url must be a postgres://, redis:// or kafka:// URL, with special characters in its password percent-encoded';
+    if (typeof source[key] !== 'string' || source[key] === '') return `${key} must say which ${key} to read`;
+    const keys = ['name', 'channel', 'url', key];
+    const unknown = Object.keys(source).find((given) => !keys.includes(given));
+    if (unknown !== undefined) return `unknown option ${unknown}${suggestion(unknown, keys)}`;
+  }
+  return typeof channel === 'string' && CHANNEL_TEMPLATE.test(channel)
+    ? null
+    : 'channel must be the name of a channel, which may contain fields, such as orders:{customer}';
+}

@@ -1,0 +1,47 @@
+/** The option `sources`: queues whose entries become messages, and the interface through which an app adds its own. */
+
+/** One entry of a queue. `P` is the type of the queue's positions, which may be any JSON value of up to 16 KiB. */
+export interface SourceEntry<P = unknown> {
+  /** Unique in the queue, and the same whenever the entry is read. The id of the message is `<name of the source>:<id>`. */
+  readonly id: string;
+  /** The data of the message, as JSON text or as that text in UTF-8. */
+  readonly json: string | Uint8Array;
+  /** Values for the `{field}`s of the channel. A field that is not among them is taken from `json`. */
+  readonly fields?: Readonly<Record<string, unknown>>;
+  /** From where reading continues after this entry. It must not be changed later. */
+  readonly position: P;
+}
+
+export interface SourceBatch<P = unknown> {
+  /** In the order of the queue. A batch without entries says that the queue can be reached. */
+  readonly entries: readonly SourceEntry<P>[];
+  /** From where reading continues after this batch, if that is beyond its last entry. */
+  readonly position?: P;
+  /** How many entries the queue has after these. */
+  readonly lag?: number;
+  /** Tells the operator that the queue has dropped entries before they were read. */
+  readonly lost?: string | undefined;
+}
+
+interface NamedSource {
+  /** The cluster keeps the position under this name, so a source with a new name reads from the beginning. */
+  readonly name: string;
+  /** The channel of an entry, in which `{field}` stands for one of its fields. */
+  readonly channel: string;
+}
+
+interface OwnSource extends NamedSource {
+  /**
+   * Yields what follows `position`, which is undefined at first. It is called again if it throws or ends. `signal` is aborted
+   * when this node stops reading.
+   */
+  read(position: unknown, signal: AbortSignal): AsyncIterable<SourceBatch>;
+}
+
+export type SourceOptions =
+  | OwnSource
+  | (NamedSource & { readonly url: string } & (
+        | { readonly table: string }
+        | { readonly stream: string }
+        | { readonly topic: string }
+      ));

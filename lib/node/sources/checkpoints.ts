@@ -1,0 +1,162 @@
+/**
+ * What the cluster keeps of a source, as keys of the channel `#source:NAME`. Only the owner of that channel writes them.
+ *
+ * Each run of a source has a term, one above the highest so far, and writes its checkpoints under a key of that term. So a node
+ * that wakes from a pause cannot overwrite the checkpoint of the node that has replaced it.
+ */
+
+import { SOURCE_PREFIX } from '../../core/session/grants.js';
+import { historyPlace } from '../../wire/after.js';
+import type { Data } from '../../wire/client.js';
+import { HalodError } from '../../wire/errors.js';
+import { ID_BYTES } from '../app/publish.js';
+import { readHistory } from '../core-queries.js';
+import type { NodeContext } from '../node-context.js';
+import type { SourceMessage } from './message.js';
+import type { SourceStatus } from './status.js';
+
+/** A message with its number among those of its publisher in its channel. */
+export interface NumberedMessage extends SourceMessage {
+  readonly seq: number;
+}
+
+/** How far a source has come. */
+export interface Progress {
+  readonly position?: unknown;
+  readonly skipped: number;
+  readonly losses: number;
+  /** The report of the last skipped entry or loss. */
+  readonly notice: string | null;
+}
+
+/** Every entry up to `position` is published, or is among `messages`. */
+export interface Checkpoint extends Progress {
+  readonly publisher: string;
+  readonly messages: readonly NumberedMessage[];
+}
+
+/** `json` is null if the message is so large that its data has a key of its own. */
+type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
+
+/** With a notice, these two fit into the 64 KiB of a message. */
+export const MESSAGES_BYTES_MAX = 44 * 1024;
+const POSITION_BYTES_MAX = 16 * 1024;
+const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
+
+/** Another node has run the source meanwhile, or runs it now. */
+export class Replaced extends Error {}
+
+/** The bytes that the message takes in a checkpoint, with any number. */
+export function storedBytesOf({ channel, id, json }: SourceMessage): number {
+  return Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER, json])) + 1;
+}
+
+export function channelOfSource(name: string): string {
+  return SOURCE_PREFIX + name;
+}
+
+/** The status that the source's node wrote last. @throws HalodError */
+export async function readStatus(context: NodeContext, name: string): Promise<SourceStatus | undefined> {
+  const status = (await readKeys(context, channelOfSource(name))).get(KEY.status);
+  return status === undefined ? undefined : JSON.parse(status as string);
+}
+
+/** The checkpoints of one run. Its methods throw `Replaced`, or a HalodError if the cluster cannot store or read. */
+export class Checkpoints {
+  readonly #context: NodeContext;
+  readonly #channel: string;
+  #term = 0;
+  /** The channel's position after this run's last write, without the number of that entry. */
+  #logs: string | null = null;
+  #formerKeys: string[] = [];
+  #last: Checkpoint | undefined;
+
+  constructor(context: NodeContext, name: string) {
+    this.#context = context;
+    this.#channel = channelOfSource(name);
+  }
+
+  /** Begins the next term. Returns the newest checkpoint, if there is one. */
+  async open(status: SourceStatus): Promise<Checkpoint | undefined> {
+    // a copy that confirms a write has sent what it holds before, even if it was too slow for the takeover of the slot
+    await this.saveStatus(status);
+    const keys = await readKeys(this.#context, this.#channel);
+    this.#formerKeys = [...keys.keys()].filter((key) => key !== KEY.status);
+    const termOf = (key: string): number => Number(key.slice(key.indexOf('.') + 1));
+    this.#term = Math.max(0, ...this.#formerKeys.map(termOf)) + 1;
+    const newest = Math.max(0, ...this.#formerKeys.filter((key) => key.startsWith(KEY.checkpoint)).map(termOf));
+    if (newest === 0) return undefined;
+    const stored = JSON.parse(keys.get(KEY.checkpoint + newest) as string);
+    const messages = (stored.messages as StoredMessage[]).map(([channel, id, seq, json]) => ({
+      channel,
+      id,
+      seq,
+      json: json ?? (keys.get(KEY.large + newest) as string),
+    }));
+    return { ...stored, messages };
+  }
+
+  /** The messages must fit into `MESSAGES_BYTES_MAX`, or be only one. */
+  async save(checkpoint: Checkpoint): Promise<void> {
+    const { messages, position } = checkpoint;
+    if (Buffer.byteLength(JSON.stringify(position) ?? '') > POSITION_BYTES_MAX)
+      throw new Error(`the position is larger than ${POSITION_BYTES_MAX} bytes`);
+    const isLarge = messages.length === 1 && storedBytesOf(messages[0]!) > MESSAGES_BYTES_MAX;
+    if (isLarge) {
+      // the last checkpoint must not refer to the data that is replaced next
+      if (this.#last?.messages.length === 1) await this.save({ ...this.#last, messages: [] });
+      await this.#write(KEY.large + this.#term, messages[0]!.json);
+    }
+    const stored = messages.map(
+      ({ channel, id, seq, json }): StoredMessage => [channel, id, seq, isLarge ? null : json],
+    );
+    await this.#write(KEY.checkpoint + this.#term, JSON.stringify({ ...checkpoint, messages: stored }));
+    this.#last = checkpoint;
+    for (const key of this.#formerKeys.splice(0)) await this.#write(key, 'null');
+  }
+
+  saveStatus(status: SourceStatus): Promise<void> {
+    return this.#write(KEY.status, JSON.stringify(status));
+  }
+
+  async #write(key: string, data: Data): Promise<void> {
+    const position = await writeKey(this.#context, this.#channel, key, data);
+    // each owner writes a log of its own, so the rest of the position changes only if another node has written
+    const logs = position.replace(/\.\w+/, '');
+    this.#logs ??= logs;
+    if (logs !== this.#logs) throw new Replaced();
+  }
+}
+
+/** Resolves with the position of the message. */
+function writeKey(context: NodeContext, channel: string, key: string, data: Data): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const now = context.now();
+    const message = {
+      channel,
+      user: '',
+      explicitId: `${key} ${context.random.name(ID_BYTES)}`,
+      publisher: '',
+      seq: 0,
+      data,
+    };
+    context.core.publish(
+      {
+        ...message,
+        firstTriedAt: now,
+        done: (result) => {
+          if (result.ok) resolve(result.position);
+          else reject(result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message));
+        },
+      },
+      now,
+    );
+    context.requestFlush();
+  });
+}
+
+async function readKeys(context: NodeContext, channel: string): Promise<Map<string, Data>> {
+  const { entries } = await readHistory(context, channel, historyPlace({}), 1_000);
+  const newest = new Map(entries.map(({ id, data }) => [id.split(' ')[0]!, data]));
+  return new Map([...newest].filter(([, data]) => data !== 'null'));
+}

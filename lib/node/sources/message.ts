@@ -1,0 +1,62 @@
+/** Makes a message of an entry of a source. */
+import type { SourceEntry } from '../../config/source.js';
+import { isOfSource } from '../../core/session/grants.js';
+import { HalodError } from '../../wire/errors.js';
+import { parseData, replaceTokens } from '../../wire/json.js';
+import { checkChannel, checkId } from '../../wire/names.js';
+import { checkSize } from '../../wire/payload.js';
+
+export interface SourceMessage {
+  readonly channel: string;
+  readonly id: string;
+  readonly json: string;
+}
+
+const FIELD = /\{([^{}]+)\}/g;
+const UTF_8 = new TextDecoder('utf-8', { fatal: true });
+
+/** The names of the fields in a channel such as `orders:{customer}`. */
+export function fieldsIn(template: string): string[] {
+  return Array.from(template.matchAll(FIELD), ([, name]) => name!);
+}
+
+/** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there is no message */
+export function messageOf(sourceName: string, template: string, entry: SourceEntry): SourceMessage {
+  const json = readJson(entry.json);
+  const channel = template.replace(FIELD, (_, name: string) => fieldOf(name, entry, json));
+  checkChannel(channel);
+  if (isOfSource(channel)) throw new Error(`the channel ${channel} is reserved`);
+  if (entry.id === undefined) throw new Error('it has no id');
+  const id = `${sourceName}:${entry.id}`;
+  checkId(id);
+  return { channel, id, json };
+}
+
+function readJson(given: string | Uint8Array): string {
+  if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
+  checkSize(given);
+  try {
+    return parseData(typeof given === 'string' ? given : UTF_8.decode(given));
+  } catch (error) {
+    throw error instanceof HalodError && error.code !== 'bad-json' ? error : new Error('its data is not JSON');
+  }
+}
+
+function fieldOf(name: string, { fields }: SourceEntry, json: string): string {
+  const value = ownValue(fields, name) ?? fieldOfJson(name, json);
+  if (value === undefined || value === null || value === '') throw new Error(`it has no field ${name}`);
+  if (typeof value === 'object') throw new Error(`its field ${name} is not a text, a number or a boolean`);
+  return String(value);
+}
+
+function fieldOfJson(name: string, json: string): unknown {
+  const value = ownValue(JSON.parse(json), name);
+  if (typeof value !== 'number' || Number.isSafeInteger(value)) return value;
+  // a rounded number would name the channel of another customer
+  return ownValue(JSON.parse(replaceTokens(json, (token) => (token[0] === '"' ? token : `"${token}"`))), name);
+}
+
+function ownValue(object: unknown, name: string): unknown {
+  const isObject = typeof object === 'object' && object !== null && !Array.isArray(object);
+  return isObject && Object.hasOwn(object, name) ? (object as Record<string, unknown>)[name] : undefined;
+}

@@ -1,0 +1,113 @@
+/**
+ * Publishes the messages of a checkpoint. They are numbered within each channel, so its owner stores each of them once and in
+ * order however often it is sent, and whether or not the history still holds it (R4 in core/channel/README.md).
+ */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { AppendResult } from '../../core/types.js';
+import { ERRORS } from '../../wire/errors.js';
+import type { NodeContext } from '../node-context.js';
+import type { Checkpoint, NumberedMessage } from './checkpoints.js';
+import type { SourceMessage } from './message.js';
+
+/** Owners forget a publisher 15 minutes after its last message in a channel, so a name is given up well before that. */
+const NAME_LIFETIME_MS = 5 * 60_000;
+const NAME_BYTES = 9;
+const CHANNELS_PER_NAME_MAX = 100_000;
+/** If an owner has waited this long for a message that was acknowledged before, the cluster has lost that message. */
+const ORDER_PATIENCE_MS = 30_000;
+const FIRST_RETRY_DELAY_MS = 20;
+const RETRY_DELAY_MAX_MS = 1_000;
+
+interface PublisherListener {
+  /** The channel will never take this message. */
+  onRefused(message: SourceMessage, why: string): void;
+  /** Messages have been refused for a while, and are still retried. */
+  onWaiting(why: string): void;
+}
+
+export class NumberedPublisher {
+  readonly #context: NodeContext;
+  readonly #listener: PublisherListener;
+  readonly #signal: AbortSignal;
+  #name = '';
+  #nameExpiresAt = Number.NEGATIVE_INFINITY;
+  /** The last number, by channel. */
+  #numbers = new Map<string, number>();
+
+  constructor(context: NodeContext, listener: PublisherListener, signal: AbortSignal) {
+    this.#context = context;
+    this.#listener = listener;
+    this.#signal = signal;
+  }
+
+  /** Call it only when all earlier messages are published. */
+  number(messages: readonly SourceMessage[]): Pick<Checkpoint, 'publisher' | 'messages'> {
+    const now = this.#context.now();
+    if (now >= this.#nameExpiresAt || this.#numbers.size > CHANNELS_PER_NAME_MAX) {
+      this.#name = this.#context.random.name(NAME_BYTES);
+      this.#nameExpiresAt = now + NAME_LIFETIME_MS;
+      this.#numbers = new Map();
+    }
+    const numbered = messages.map(({ channel, id, json }) => {
+      const seq = (this.#numbers.get(channel) ?? 0) + 1;
+      this.#numbers.set(channel, seq);
+      return { channel, id, json, seq };
+    });
+    return { publisher: this.#name, messages: numbered };
+  }
+
+  /** Retries until it is aborted. Returns the messages that need new numbers, because their owners cannot continue the old ones. */
+  async publish({ publisher, messages }: Checkpoint): Promise<SourceMessage[]> {
+    const firstTriedAt = this.#context.now();
+    const toRenumber: SourceMessage[] = [];
+    /** Channels in whose numbers a refused message has left a hole. */
+    const withHole = new Set<string>();
+    let unanswered = messages;
+    for (let waitMs = FIRST_RETRY_DELAY_MS; unanswered.length > 0; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
+      this.#signal.throwIfAborted();
+      const results = await this.#send(publisher, unanswered, firstTriedAt);
+      const toRetry: NumberedMessage[] = [];
+      /** A message goes where the failed one before it in its channel has gone. */
+      const followers = new Map<string, SourceMessage[]>();
+      const isOverdue = this.#context.now() - firstTriedAt > ORDER_PATIENCE_MS;
+      for (const [i, result] of results.entries()) {
+        if (result.ok) continue;
+        const message = unanswered[i]!;
+        const { channel } = message;
+        const { code } = result;
+        if (!followers.has(channel)) {
+          if (code === 'publisher-unknown' || (code === 'order' && (isOverdue || withHole.has(channel))))
+            followers.set(channel, toRenumber);
+          else if (ERRORS[code]?.retry) followers.set(channel, toRetry);
+          else withHole.add(channel);
+          // `deleted`: it was stored by an earlier attempt, and the app has deleted it since
+          if (!followers.has(channel) && code !== 'deleted') this.#listener.onRefused(message, result.message);
+          if (toRetry.length === 0 && followers.get(channel) === toRetry && waitMs === RETRY_DELAY_MAX_MS)
+            this.#listener.onWaiting(result.message);
+        }
+        followers.get(channel)?.push(message);
+      }
+      unanswered = toRetry;
+      if (toRetry.length > 0) await delay(waitMs, undefined, { signal: this.#signal });
+    }
+    if (withHole.size > 0 || toRenumber.length > 0) this.#nameExpiresAt = Number.NEGATIVE_INFINITY;
+    return toRenumber;
+  }
+
+  #send(publisher: string, messages: readonly NumberedMessage[], firstTriedAt: number): Promise<AppendResult[]> {
+    return new Promise((resolve) => {
+      const { core, now, requestFlush } = this.#context;
+      const results = new Array<AppendResult>(messages.length);
+      const sentAt = now();
+      let open = messages.length;
+      for (const [i, { channel, id, seq, json }] of messages.entries()) {
+        const done = (result: AppendResult): void => {
+          results[i] = result;
+          if (--open === 0) resolve(results);
+        };
+        core.publish({ channel, user: '', explicitId: id, publisher, seq, data: json, firstTriedAt, done }, sentAt);
+      }
+      requestFlush();
+    });
+  }
+}

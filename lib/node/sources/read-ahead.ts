@@ -1,0 +1,142 @@
+/** Reads a source while earlier entries are being published, and reads again from the last position when the source fails. */
+import { EventEmitter, once } from 'node:events';
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import type { SourceBatch, SourceEntry } from '../../config/source.js';
+import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
+import { messageOf, type SourceMessage } from './message.js';
+
+export interface Source {
+  readonly name: string;
+  readonly channel: string;
+  read(position: unknown, signal: AbortSignal): AsyncIterable<SourceBatch>;
+}
+
+/** What was read, in the order of the source. */
+export type Item = {
+  /** Only the last position of a checkpoint is asked for, so a source may compute positions in a getter. */
+  readonly after: { readonly position?: unknown };
+  readonly bytes: number;
+} & (
+  | { readonly type: 'message'; readonly message: SourceMessage }
+  | { readonly type: 'skipped'; readonly id: string; readonly why: string }
+  | { readonly type: 'lost'; readonly text: string }
+  | { readonly type: 'moved' }
+);
+
+/** Reading pauses while this much waits to be published. */
+const AHEAD_BYTES_MAX = 4 * MESSAGES_BYTES_MAX;
+/** What an item without a message counts as. */
+const ITEM_BYTES = 64;
+const FIRST_RETRY_DELAY_MS = 100;
+const RETRY_DELAY_MAX_MS = 2_000;
+
+export class ReadAhead {
+  readonly #source: Source;
+  readonly #signal: AbortSignal;
+  readonly #changes = new EventEmitter<{ added: []; taken: [] }>();
+  readonly #items: Item[] = [];
+  #bytes = 0;
+  #last: Item['after'] = {};
+  /** Entries that are not among the items yet. */
+  #unread: number | null = null;
+  #hasAnswered = false;
+  #failure: unknown = null;
+
+  constructor(source: Source, signal: AbortSignal) {
+    this.#source = source;
+    this.#signal = signal;
+  }
+
+  get lag(): number | null {
+    return this.#unread === null ? null : this.#unread + this.#items.filter(({ type }) => type === 'message').length;
+  }
+
+  get hasAnswered(): boolean {
+    return this.#hasAnswered;
+  }
+
+  /** What the source has thrown; null again once it answers. */
+  get failure(): unknown {
+    return this.#failure;
+  }
+
+  /** Never resolves, and rejects once the run is aborted. */
+  async run(position: unknown, onFailure: () => void): Promise<never> {
+    const signal = this.#signal;
+    this.#last = { position };
+    for (let waitMs = FIRST_RETRY_DELAY_MS; ; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
+      signal.throwIfAborted();
+      // each attempt has a signal of its own, so that listeners of failed attempts do not pile up
+      const attempt = new AbortController();
+      const abort = (): void => attempt.abort();
+      signal.addEventListener('abort', abort);
+      try {
+        for await (const batch of this.#source.read(this.#last.position, attempt.signal)) {
+          await this.#addBatch(batch);
+          waitMs = FIRST_RETRY_DELAY_MS / 2;
+        }
+      } catch (error) {
+        signal.throwIfAborted();
+        this.#failure = error ?? 'the source failed';
+        this.#unread = null;
+        onFailure();
+      } finally {
+        signal.removeEventListener('abort', abort);
+        abort();
+      }
+      await delay(waitMs, undefined, { signal });
+    }
+  }
+
+  /** Takes as many items as fit into a checkpoint, but at least one. Returns none if none comes within `patienceMs`. */
+  async take(patienceMs: number): Promise<Item[]> {
+    if (this.#items.length === 0) {
+      const timer = setTimeout(() => this.#changes.emit('added'), patienceMs);
+      await once(this.#changes, 'added', { signal: this.#signal }).finally(() => clearTimeout(timer));
+    }
+    let count = 0;
+    let bytes = 0;
+    for (const item of this.#items) {
+      if (count > 0 && bytes + item.bytes > MESSAGES_BYTES_MAX) break;
+      count++;
+      bytes += item.bytes;
+    }
+    this.#bytes -= bytes;
+    this.#changes.emit('taken');
+    return this.#items.splice(0, count);
+  }
+
+  async #addBatch({ entries, position, lag, lost }: SourceBatch): Promise<void> {
+    this.#signal.throwIfAborted();
+    this.#hasAnswered = true;
+    this.#failure = null;
+    if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: ITEM_BYTES });
+    for (const [i, entry] of entries.entries()) {
+      this.#unread = lag === undefined ? null : lag + entries.length - i;
+      while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
+      this.#add(this.#itemOf(entry));
+    }
+    this.#unread = lag ?? null;
+    if (position !== undefined) this.#add({ type: 'moved', after: { position }, bytes: ITEM_BYTES });
+    // a source that never waits for anything would keep the event loop from running
+    if (entries.length === 0) await nextTurn();
+    while (this.#bytes > AHEAD_BYTES_MAX) await once(this.#changes, 'taken', { signal: this.#signal });
+  }
+
+  #itemOf(entry: SourceEntry): Item {
+    if (!('position' in entry)) throw new Error('the source has yielded an entry without a position');
+    try {
+      const message = messageOf(this.#source.name, this.#source.channel, entry);
+      return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
+    } catch (error) {
+      const id = `${this.#source.name}:${entry.id}`;
+      return { type: 'skipped', id, why: (error as Error).message, after: entry, bytes: ITEM_BYTES };
+    }
+  }
+
+  #add(item: Item): void {
+    this.#last = item.after;
+    this.#bytes += item.bytes;
+    if (this.#items.push(item) === 1) this.#changes.emit('added');
+  }
+}

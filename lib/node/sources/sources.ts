@@ -1,0 +1,133 @@
+/**
+ * Runs each source while this node owns its channel `#source:NAME`. So a source needs no leader, and moves with its slot. This
+ * folder is loaded only if a source is configured.
+ */
+import type { SourceOptions } from '../../config/source.js';
+import type { NodeContext } from '../node-context.js';
+import { channelOfSource, Replaced, readStatus } from './checkpoints.js';
+import type { Source } from './read-ahead.js';
+import { describeFailure } from './redaction.js';
+import { type RunListener, SourceRun } from './run.js';
+import type { SourceList, SourceStatus } from './status.js';
+
+const OWNER_CHECK_MS = 50;
+/** The next run waits this long, so that two nodes that both take themselves for the owner can agree meanwhile. */
+const RESTART_DELAY_MS = 500;
+
+/** Emits a warning, unless one with the same key was emitted a moment ago. */
+type Warn = (text: string, key: string) => void;
+
+export class Sources implements SourceList {
+  readonly #supervisors: readonly Supervisor[];
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @throws OptionError if the client library of a source is missing */
+  static async load(context: NodeContext, warn: Warn): Promise<Sources> {
+    const supervise = async (options: SourceOptions): Promise<Supervisor> =>
+      new Supervisor(context, await sourceOf(options), {
+        describe: (error) => describeFailure(error, 'url' in options ? options.url : ''),
+        warn: (text, kind) => warn(`source ${options.name}: ${text}`, `source ${options.name} ${kind}`),
+      });
+    return new Sources(await Promise.all(context.options.sources.map(supervise)));
+  }
+
+  private constructor(supervisors: readonly Supervisor[]) {
+    this.#supervisors = supervisors;
+  }
+
+  /** Call it whenever the node has a new core. */
+  start(): void {
+    this.stop();
+    this.#timer = setInterval(() => {
+      for (const supervisor of this.#supervisors) supervisor.check();
+    }, OWNER_CHECK_MS);
+  }
+
+  list(): Promise<SourceStatus[]> {
+    return Promise.all(this.#supervisors.map((supervisor) => supervisor.status()));
+  }
+
+  listLocal(): SourceStatus[] {
+    return this.#supervisors.flatMap(({ localStatus }) => localStatus ?? []);
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+    for (const supervisor of this.#supervisors) supervisor.stop();
+  }
+}
+
+async function sourceOf(options: SourceOptions): Promise<Source> {
+  if ('read' in options) return options;
+  const { name, channel, url } = options;
+  if ('table' in options)
+    return { name, channel, read: await (await import('./postgres.js')).outboxReader(url, options.table, channel) };
+  if ('stream' in options)
+    return { name, channel, read: await (await import('./redis.js')).streamReader(url, options.stream) };
+  return { name, channel, read: await (await import('./kafka.js')).topicReader(url, options.topic) };
+}
+
+/** Starts and stops the runs of one source. */
+class Supervisor {
+  readonly #context: NodeContext;
+  readonly #source: Source;
+  readonly #listener: RunListener;
+  /** The current run or, until the next begins, the one that has failed. */
+  #run: SourceRun | null = null;
+  #failure: string | null = null;
+  #restartAt = 0;
+
+  constructor(context: NodeContext, source: Source, listener: RunListener) {
+    this.#context = context;
+    this.#source = source;
+    this.#listener = listener;
+  }
+
+  /** Undefined if another node runs the source. */
+  get localStatus(): SourceStatus | undefined {
+    const status = this.#run?.status;
+    const isFailing = this.#failure !== null && (this.#run?.isStopped || status?.state === 'starting');
+    return status && isFailing ? { ...status, state: 'waiting', lag: null, error: this.#failure } : status;
+  }
+
+  async status(): Promise<SourceStatus> {
+    const { name } = this.#source;
+    const node = this.#ownerId;
+    const unknown = { name, node, state: 'starting', lag: null, error: null, skipped: 0, losses: 0 } as const;
+    try {
+      const status = this.localStatus ?? (await readStatus(this.#context, name));
+      return status?.node === node ? status : { ...unknown, ...status, node, state: 'starting', lag: null };
+    } catch (error) {
+      return { ...unknown, state: 'waiting', error: this.#listener.describe(error) };
+    }
+  }
+
+  check(): void {
+    const { state, id } = this.#context.core;
+    const isOwner = (state === 'serving' || state === 'draining') && this.#ownerId === id;
+    if (!isOwner) this.stop();
+    else if (this.#run === null || (this.#run.isStopped && this.#context.now() >= this.#restartAt)) this.#start();
+  }
+
+  stop(): void {
+    this.#run?.stop();
+    this.#run = null;
+    this.#failure = null;
+  }
+
+  get #ownerId(): string {
+    return this.#context.core.locate(channelOfSource(this.#source.name)).owner.id;
+  }
+
+  #start(): void {
+    const run = new SourceRun(this.#context, this.#source, this.#listener);
+    this.#run = run;
+    run.run().catch((error: unknown) => {
+      if (run.isStopped) return;
+      run.stop();
+      this.#restartAt = this.#context.now() + RESTART_DELAY_MS;
+      this.#failure = error instanceof Replaced ? null : this.#listener.describe(error);
+      if (this.#failure !== null) this.#listener.warn(`${this.#failure}; trying again`, 'run');
+    });
+  }
+}
