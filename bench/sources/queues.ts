@@ -1,0 +1,203 @@
+/** The three kinds of source, each with its real server and a client that writes to it. */
+import type { Admin, BaseOptions, Producer } from '@platformatic/kafka';
+import pg from 'pg';
+import { createClient } from 'redis';
+import type { SourceOptions } from '../../lib/config/source.js';
+import { until } from '../torture/harness/cluster.js';
+import { NODE_22, PASSWORD, type Server, startKafka, startPostgres, startRedis } from './servers.js';
+
+/** Goes to the channel `to:<to>`. */
+export interface Order {
+  readonly to: number;
+  readonly n: number;
+}
+
+export interface Queue {
+  readonly server: Server;
+  /** Creates a table, stream or topic, and returns the source of the same name that reads it. */
+  create(name: string): Promise<SourceOptions>;
+  /** Resolves once they are committed. Those with the same `to` keep their order. */
+  write(name: string, orders: readonly Order[]): Promise<void>;
+  /** Resolves once the server can be written to. */
+  connect(): Promise<void>;
+  close(): Promise<void>;
+}
+
+const CHANNEL = 'to:{to}';
+const LOGIN = `:${encodeURIComponent(PASSWORD)}@127.0.0.1`;
+const READY_TIMEOUT_MS = 60_000;
+const POSTGRES_WRITERS = 4;
+const KAFKA_PARTITIONS = 3;
+
+async function untilItWorks(attempt: () => Promise<unknown>): Promise<void> {
+  let failure: unknown;
+  const works = (): Promise<boolean> =>
+    attempt().then(
+      () => true,
+      (error) => {
+        failure = error;
+        return false;
+      },
+    );
+  await until('the server answers', READY_TIMEOUT_MS, works, () => String(failure));
+}
+
+export class PostgresQueue implements Queue {
+  readonly server: Server;
+  readonly url: string;
+  readonly pool: pg.Pool;
+
+  constructor(server: Server) {
+    this.server = server;
+    this.url = `postgres://app${LOGIN}:${server.port}/postgres`;
+    this.pool = new pg.Pool({ connectionString: this.url }).on('error', () => undefined);
+  }
+
+  connect(): Promise<void> {
+    return untilItWorks(() => this.pool.query('select'));
+  }
+
+  async create(name: string): Promise<SourceOptions> {
+    await this.pool.query(`create table ${name} (id bigserial primary key, data jsonb)`);
+    return { name, url: this.url, table: name, channel: CHANNEL };
+  }
+
+  /** Several transactions write at once, so that ids commit out of order. */
+  async write(name: string, orders: readonly Order[]): Promise<void> {
+    const insert = `insert into ${name} (data) select * from jsonb_array_elements($1)`;
+    const shares = Array.from({ length: POSTGRES_WRITERS }, (_, i) =>
+      orders.filter(({ to }) => to % POSTGRES_WRITERS === i),
+    );
+    await Promise.all(shares.map((share) => share.length > 0 && this.pool.query(insert, [JSON.stringify(share)])));
+  }
+
+  async close(): Promise<void> {
+    await this.server.close();
+    await this.pool.end();
+  }
+}
+
+export class RedisQueue implements Queue {
+  readonly server: Server;
+  readonly url: string;
+  readonly #client;
+
+  constructor(server: Server) {
+    this.server = server;
+    this.url = `redis://${LOGIN}:${server.port}`;
+    this.#client = createClient({ url: this.url }).on('error', () => undefined);
+  }
+
+  async connect(): Promise<void> {
+    if (!this.#client.isOpen) await this.#client.connect();
+    await untilItWorks(() => this.send('DBSIZE'));
+  }
+
+  send<T = unknown>(...command: string[]): Promise<T> {
+    return this.#client.sendCommand(command);
+  }
+
+  async create(name: string): Promise<SourceOptions> {
+    return { name, url: this.url, stream: name, channel: CHANNEL };
+  }
+
+  async write(name: string, orders: readonly Order[]): Promise<void> {
+    await Promise.all(orders.map((order) => this.send('XADD', name, '*', 'data', JSON.stringify(order))));
+  }
+
+  async close(): Promise<void> {
+    this.#client.destroy();
+    await this.server.close();
+  }
+}
+
+type KafkaLibrary = typeof import('@platformatic/kafka');
+
+export class KafkaQueue implements Queue {
+  readonly server: Server;
+  readonly url: string;
+  readonly library: KafkaLibrary;
+  readonly options: BaseOptions;
+  admin!: Admin;
+  producer!: Producer;
+  readonly #topics: string[] = [];
+
+  constructor(server: Server, library: KafkaLibrary) {
+    this.server = server;
+    this.library = library;
+    this.url = `kafka://app${LOGIN}:${server.port}`;
+    const sasl = { mechanism: 'PLAIN', username: 'app', password: PASSWORD } as const;
+    this.options = {
+      clientId: 'writer',
+      bootstrapBrokers: [`127.0.0.1:${server.port}`],
+      sasl,
+      retries: 20,
+      retryDelay: 200,
+    };
+  }
+
+  async connect(): Promise<void> {
+    await this.#disconnect();
+    this.admin = new this.library.Admin(this.options);
+    // idempotent, so that its own retries add no duplicates
+    this.producer = new this.library.Producer({ ...this.options, idempotent: true });
+    await untilItWorks(async () => {
+      const { brokers, topics } = await this.admin.metadata({ topics: this.#topics, forceUpdate: true });
+      const leaders = [...topics.values()].flatMap(({ partitions }) => partitions.map(({ leader }) => leader));
+      if (brokers.size === 0 || leaders.includes(-1)) throw new Error('the broker leads no partitions yet');
+    });
+  }
+
+  async create(name: string): Promise<SourceOptions> {
+    await this.admin.createTopics({ topics: [name], partitions: KAFKA_PARTITIONS, replicas: 1 });
+    if (!this.#topics.includes(name)) this.#topics.push(name);
+    await this.connect();
+    return { name, url: this.url, topic: name, channel: CHANNEL };
+  }
+
+  async write(topic: string, orders: readonly Order[]): Promise<void> {
+    const messageOf = (order: Order) => ({
+      topic,
+      partition: order.to % KAFKA_PARTITIONS,
+      value: Buffer.from(JSON.stringify(order)),
+    });
+    await this.producer.send({ messages: orders.map(messageOf) });
+  }
+
+  async close(): Promise<void> {
+    await this.#disconnect();
+    await this.server.close();
+  }
+
+  async #disconnect(): Promise<void> {
+    await Promise.all([this.admin?.close(), this.producer?.close()]);
+  }
+}
+
+/** On Node 20, the nodes that this process starts from now on run on Node 22, and the writer gets the one function that it lacks. */
+function loadKafka(): Promise<KafkaLibrary> {
+  if (!('withResolvers' in Promise)) {
+    process.execPath = NODE_22;
+    const withResolvers = (): object => {
+      const resolvers = {};
+      const promise = new Promise((resolve, reject) => Object.assign(resolvers, { resolve, reject }));
+      return { ...resolvers, promise };
+    };
+    Object.assign(Promise, { withResolvers });
+  }
+  return import('@platformatic/kafka');
+}
+
+async function connected<Q extends Queue>(queue: Q): Promise<Q> {
+  await queue.connect();
+  return queue;
+}
+
+export const QUEUES = {
+  postgres: async () => connected(new PostgresQueue(await startPostgres())),
+  redis: async () => connected(new RedisQueue(await startRedis())),
+  kafka: async () => connected(new KafkaQueue(await startKafka(), await loadKafka())),
+} as const;
+
+export type QueueName = keyof typeof QUEUES;
+export const QUEUE_NAMES = Object.keys(QUEUES) as QueueName[];
