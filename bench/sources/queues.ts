@@ -1,4 +1,5 @@
 /** The three kinds of source, each with its real server and a client that writes to it. */
+import { randomUUID } from 'node:crypto';
 import type { Admin, BaseOptions, Producer } from '@platformatic/kafka';
 import pg from 'pg';
 import { createClient } from 'redis';
@@ -10,6 +11,7 @@ import { NODE_22, PASSWORD, type Server, startKafka, startPostgres, startRedis }
 export interface Order {
   readonly to: number;
   readonly n: number;
+  readonly text?: string;
 }
 
 export interface Queue {
@@ -18,6 +20,8 @@ export interface Queue {
   create(name: string): Promise<SourceOptions>;
   /** Resolves once they are committed. Those with the same `to` keep their order. */
   write(name: string, orders: readonly Order[]): Promise<void>;
+  /** Writes them so that no reader sees them until the returned function is called. */
+  hold(name: string, orders: readonly Order[]): Promise<() => Promise<unknown>>;
   /** Resolves once the server can be written to. */
   connect(): Promise<void>;
   close(): Promise<void>;
@@ -27,7 +31,13 @@ const CHANNEL = 'to:{to}';
 const LOGIN = `:${encodeURIComponent(PASSWORD)}@127.0.0.1`;
 const READY_TIMEOUT_MS = 60_000;
 const POSTGRES_WRITERS = 4;
-const KAFKA_PARTITIONS = 3;
+export const KAFKA_PARTITIONS = 3;
+const PART_ENTRIES = 2_000;
+
+function partsOf(orders: readonly Order[]): Order[][] {
+  const count = Math.ceil(orders.length / PART_ENTRIES);
+  return Array.from({ length: count }, (_, i) => orders.slice(i * PART_ENTRIES, (i + 1) * PART_ENTRIES));
+}
 
 async function untilItWorks(attempt: () => Promise<unknown>): Promise<void> {
   let failure: unknown;
@@ -40,6 +50,10 @@ async function untilItWorks(attempt: () => Promise<unknown>): Promise<void> {
       },
     );
   await until('the server answers', READY_TIMEOUT_MS, works, () => String(failure));
+}
+
+export function insert(client: pg.Pool | pg.PoolClient, table: string, values: readonly unknown[]): Promise<unknown> {
+  return client.query(`insert into ${table} (data) select * from jsonb_array_elements($1)`, [JSON.stringify(values)]);
 }
 
 export class PostgresQueue implements Queue {
@@ -64,11 +78,17 @@ export class PostgresQueue implements Queue {
 
   /** Several transactions write at once, so that ids commit out of order. */
   async write(name: string, orders: readonly Order[]): Promise<void> {
-    const insert = `insert into ${name} (data) select * from jsonb_array_elements($1)`;
     const shares = Array.from({ length: POSTGRES_WRITERS }, (_, i) =>
       orders.filter(({ to }) => to % POSTGRES_WRITERS === i),
     );
-    await Promise.all(shares.map((share) => share.length > 0 && this.pool.query(insert, [JSON.stringify(share)])));
+    await Promise.all(shares.map((share) => share.length > 0 && insert(this.pool, name, share)));
+  }
+
+  async hold(name: string, orders: readonly Order[], end = 'commit'): Promise<() => Promise<unknown>> {
+    const client = await this.pool.connect();
+    await client.query('begin');
+    await insert(client, name, orders);
+    return () => client.query(end).finally(() => client.release());
   }
 
   async close(): Promise<void> {
@@ -105,6 +125,13 @@ export class RedisQueue implements Queue {
     await Promise.all(orders.map((order) => this.send('XADD', name, '*', 'data', JSON.stringify(order))));
   }
 
+  /** Copies the stream, adds to the copy, and later puts that in its place. */
+  async hold(name: string, orders: readonly Order[]): Promise<() => Promise<unknown>> {
+    await this.send('COPY', name, 'held');
+    for (const part of partsOf(orders)) await this.write('held', part);
+    return () => this.send('RENAME', 'held', name);
+  }
+
   async close(): Promise<void> {
     this.#client.destroy();
     await this.server.close();
@@ -112,6 +139,14 @@ export class RedisQueue implements Queue {
 }
 
 type KafkaLibrary = typeof import('@platformatic/kafka');
+
+function recordsOf(topic: string, orders: readonly Order[]) {
+  return orders.map((order) => ({
+    topic,
+    partition: order.to % KAFKA_PARTITIONS,
+    value: Buffer.from(JSON.stringify(order)),
+  }));
+}
 
 export class KafkaQueue implements Queue {
   readonly server: Server;
@@ -156,12 +191,18 @@ export class KafkaQueue implements Queue {
   }
 
   async write(topic: string, orders: readonly Order[]): Promise<void> {
-    const messageOf = (order: Order) => ({
-      topic,
-      partition: order.to % KAFKA_PARTITIONS,
-      value: Buffer.from(JSON.stringify(order)),
-    });
-    await this.producer.send({ messages: orders.map(messageOf) });
+    await this.producer.send({ messages: recordsOf(topic, orders) });
+  }
+
+  async hold(
+    topic: string,
+    orders: readonly Order[],
+    end: 'commit' | 'abort' = 'commit',
+  ): Promise<() => Promise<unknown>> {
+    const producer = new this.library.Producer({ ...this.options, idempotent: true, transactionalId: randomUUID() });
+    const transaction = await producer.beginTransaction();
+    for (const part of partsOf(orders)) await transaction.send({ messages: recordsOf(topic, part) });
+    return () => transaction[end]().finally(() => producer.close());
   }
 
   async close(): Promise<void> {

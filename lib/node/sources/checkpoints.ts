@@ -6,8 +6,10 @@
  */
 
 import { SOURCE_PREFIX } from '../../core/session/grants.js';
+import type { AppendResult } from '../../core/types.js';
 import { historyPlace } from '../../wire/after.js';
 import type { Data } from '../../wire/client.js';
+import { newEntry } from '../../wire/entry-bytes.js';
 import { HalodError } from '../../wire/errors.js';
 import { ID_BYTES } from '../app/publish.js';
 import { readHistory } from '../core-queries.js';
@@ -132,25 +134,14 @@ export class Checkpoints {
 function writeKey(context: NodeContext, channel: string, key: string, data: Data): Promise<string> {
   return new Promise((resolve, reject) => {
     const now = context.now();
-    const message = {
-      channel,
-      user: '',
-      explicitId: `${key} ${context.random.name(ID_BYTES)}`,
-      publisher: '',
-      seq: 0,
-      data,
+    const explicitId = `${key} ${context.random.name(ID_BYTES)}`;
+    const entry = newEntry({ channel, user: '', explicitId, publisher: '', seq: 0, data });
+    const done = (result: AppendResult): void => {
+      if (result.ok) resolve(result.position);
+      else reject(result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message));
     };
-    context.core.publish(
-      {
-        ...message,
-        firstTriedAt: now,
-        done: (result) => {
-          if (result.ok) resolve(result.position);
-          else reject(result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message));
-        },
-      },
-      now,
-    );
+    // not through the router, which would pass the write on to the next owner
+    context.core.channels.append({ entry, firstTriedAt: now, done }, now);
     context.requestFlush();
   });
 }
