@@ -1,23 +1,48 @@
-/** `halod status`: shows the nodes of a cluster, as one of them sees it. */
+/** `halod status`: shows the nodes and sources of a cluster, as one node sees them. */
 
 import type { Rates } from '../console/assets/rates.js';
 import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
+import type { SourceStatus } from '../node/sources/status.js';
 import { EXIT } from './failure.js';
 import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
-import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster } from './request.js';
+import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;
 
 export async function runStatus(options: CommonOptions): Promise<number> {
   const cluster = await getCluster(options);
+  // older nodes lack the call, and it needs the API key
+  const { sources } = await call<{ sources: SourceStatus[] }>(options, '/v1/sources').catch(() => ({ sources: [] }));
   if (options.json) {
-    printJson(cluster);
+    printJson(sources.length === 0 ? cluster : { ...cluster, sources });
     return EXIT.done;
   }
   for (const line of formatStatus(cluster)) printLine(line);
+  if (sources.length > 0) for (const line of ['', ...formatSources(sources)]) printLine(line);
   return EXIT.done;
+}
+
+function formatSources(sources: readonly SourceStatus[]): string[] {
+  return formatTable(
+    [
+      { title: 'source' },
+      { title: 'node' },
+      { title: 'state' },
+      { title: 'lag', align: 'right' },
+      { title: 'skipped', align: 'right' },
+      { title: 'last error' },
+    ],
+    sources.map(({ name, node, state, lag, skipped, error }) => [
+      escaped(name),
+      escaped(node),
+      colour(state === 'running' ? 'green' : state === 'starting' ? 'yellow' : 'red', escaped(state)),
+      lag === null ? '?' : formatCount(lag),
+      formatCount(skipped),
+      escaped(error ?? ''),
+    ]),
+  );
 }
 
 /** `rates`: by URL of the node; without them the table has no columns for rates. */

@@ -16,7 +16,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
   // The console imports only types. Its page loads the client's code from the node.
-  console: ['client', 'core', 'wire'],
+  console: ['client', 'core', 'wire', 'node'],
   cli: ['wire', 'config', 'client', 'console', 'core', 'index', 'node'],
 };
 

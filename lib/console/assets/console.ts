@@ -1,13 +1,14 @@
 /**
  * The web console of a node: the health and nodes of the cluster, message rates, and a live view of any channel.
- * It only uses public interfaces: `GET /v1/cluster`, `/metrics` and halod/client. Text is never inserted as HTML.
+ * It only uses public interfaces: `GET /v1/cluster`, `/v1/sources`, `/metrics` and halod/client. Text is never inserted as HTML.
  */
 import type { ClusterInfo, NodeInfo } from '../../core/api.js';
 import { countOf, isLive } from './cluster.js';
 import { type HealthNote, healthOf } from './health.js';
 import { apiHeaders, apiKey, startKeyForm } from './key.js';
 import { RateMeter } from './rates.js';
-import { textElement } from './text.js';
+import { showSources } from './sources.js';
+import { fact, textElement } from './text.js';
 import { startViewer } from './viewer.js';
 
 const REFRESH_INTERVAL_MS = 1_000;
@@ -42,7 +43,7 @@ async function load(): Promise<HealthNote[]> {
     const cluster = (await answer.json()) as ClusterInfo;
     show(cluster);
     isStale = false;
-    return healthOf(cluster);
+    return healthOf(cluster, await showSources());
   } finally {
     document.body.classList.toggle('stale', isStale);
   }
@@ -106,13 +107,6 @@ function row(node: NodeInfo, colour: string, slots: number, isSelf: boolean): HT
     fact('version', node.version),
   );
   return line;
-}
-
-/** A narrow screen has no head of the table, and shows the label in each cell. */
-function fact(label: string, text: string): HTMLElement {
-  const cell = textElement('td', text);
-  cell.dataset['label'] = label;
-  return cell;
 }
 
 /** Empty for a dead node. */

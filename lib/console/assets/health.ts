@@ -1,5 +1,6 @@
 /** Says whether a cluster is healthy and, if not, what its operator should do. */
 import type { ClusterInfo } from '../../core/api.js';
+import type { SourceStatus } from '../../node/sources/status.js';
 import { countOf, isLive } from './cluster.js';
 
 export interface HealthNote {
@@ -12,8 +13,8 @@ export interface HealthNote {
 const NAMED_MAX = 3;
 
 /** At least one note, the most urgent first. */
-export function healthOf(cluster: ClusterInfo): HealthNote[] {
-  const notes = [...outages(cluster), ...risks(cluster)];
+export function healthOf(cluster: ClusterInfo, sources: readonly SourceStatus[] = []): HealthNote[] {
+  const notes = [...outages(cluster), ...stoppedSources(sources), ...risks(cluster)];
   if (notes.length > 0) return notes;
   const live = cluster.nodes.filter(isLive).length;
   const copies = countOf(cluster.copies, 'node');
@@ -43,6 +44,12 @@ function* outages({ nodes, slots, copies, acks }: ClusterInfo): Generator<Health
       'Their channels cannot be used. If this lasts, start the missing nodes, and check the seeds of this one.';
     yield { level: 'bad', title: `${countOf(unowned, 'slot')} without a live owner`, advice };
   }
+}
+
+function stoppedSources(sources: readonly SourceStatus[]): HealthNote[] {
+  return sources
+    .filter(({ state }) => state === 'retrying' || state === 'waiting')
+    .map(({ name, error }) => ({ level: 'warn', title: `The source ${name} is not read`, advice: error ?? '' }));
 }
 
 function* risks({ nodes, copies, wanted }: ClusterInfo): Generator<HealthNote> {

@@ -18,3 +18,10 @@ export function jsonElement(data: unknown): HTMLElement {
     element.append(textElement(part.startsWith('"') ? 'bdi' : 'span', part));
   return element;
 }
+
+/** A cell of a table. A narrow screen has no head of the table, and shows the label in each cell. */
+export function fact(label: string, text: string): HTMLElement {
+  const cell = textElement('td', text);
+  cell.dataset['label'] = label;
+  return cell;
+}
