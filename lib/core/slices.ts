@@ -68,18 +68,6 @@ export class Slices {
     };
   }
 
-  /** For a loop that also awaits I/O: charges a step that it has made, and resolves when it may make the next. */
-  pause(cost: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.add(
-        (function* (): Work {
-          yield cost;
-          resolve();
-        })(),
-      );
-    });
-  }
-
   /** Runs one slice. Call it once per turn, after everything that somebody waits for has been sent. */
   run(now: number): void {
     this.#now = now;

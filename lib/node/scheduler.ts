@@ -2,6 +2,7 @@
  * Calls the core at the right times: `tick` when the core's timer is due, and `flush` once at the end of each turn of the event
  * loop that requested it. It also detects that the process was suspended or blocked for long.
  */
+import type { Slices, Work } from '../core/slices.js';
 
 const STALL_CHECK_INTERVAL_MS = 1_000;
 /** After a longer stall all connections are cut, because a publish waiting in one must not be stored long after it timed out. */
@@ -101,4 +102,15 @@ export class Scheduler {
     this.checkStall();
     this.#lastRunAt = this.now();
   }
+}
+
+/** For long work that also awaits I/O: charges a step that it has made, and resolves when it may make the next. */
+export function nextSlice(slices: Slices, cost: number): Promise<void> {
+  return new Promise((resolve) => {
+    function* wait(): Work {
+      yield cost;
+      resolve();
+    }
+    slices.add(wait());
+  });
 }

@@ -56,17 +56,15 @@ test('a job runs once at a time, and can start again when it has ended', (t) => 
   t.is(done, 4);
 });
 
-test('a loop that pauses continues only after a turn', async (t) => {
+test('a job with a budget does that much at once, and the rest in slices', (t) => {
   const slices = new Slices(() => undefined);
-  let hasContinued = false;
-  const paused = slices.pause(1).then(() => {
-    hasContinued = true;
-  });
-  await Promise.resolve();
-  t.false(hasContinued);
+  let done = 0;
+  const start = slices.job(() => steps(10, 1, () => done++));
+  start(3);
+  start(4);
+  t.is(done, 7);
   slices.run(0);
-  await paused;
-  t.true(hasContinued);
+  t.is(done, 10);
 });
 
 test('after a stop, waiting and later work runs to its end', (t) => {

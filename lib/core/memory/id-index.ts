@@ -7,7 +7,7 @@ import { hash32 } from '../../wire/slot.js';
 
 /** A new table has room for this share of the channel. More tables make a search slower, and larger ones are freed later. */
 const TABLE_SHARE = 1 / 4;
-const TABLE_IDS_MIN = 512;
+const TABLE_IDS_MIN = 32;
 
 /** Ids are numbered from 1 in the order in which they were added, and each bucket is a chain from its newest id to its oldest. */
 class Table {

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { COPY_STEP_COST } from '../../core/channel/slot-copy.js';
 import type { NodeContext } from '../node-context.js';
+import { nextSlice } from '../scheduler.js';
 import { headerOf } from '../store/header.js';
 import { frameOf } from '../store/records.js';
 
@@ -13,7 +14,7 @@ export async function sendBackup(response: ServerResponse, { core, options }: No
   for (const record of core.channels.backup()) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);
     // `drain` comes within the same turn if the client is fast
-    await core.slices.pause(COPY_STEP_COST);
+    await nextSlice(core.slices, COPY_STEP_COST);
     if (response.destroyed) return;
   }
   response.end();
