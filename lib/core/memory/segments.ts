@@ -174,11 +174,20 @@ export class Segments {
   /** Holds no reference to the segment between two entries, so that its memory can be freed. */
   *#addressesIn(number: number): Generator<number> {
     const start = number * ADDRESSES_PER_SEGMENT;
-    for (let address = start; address - start < (this.segmentOf(start)?.end ?? 0); ) {
-      const length = this.lengthOf(address);
-      if (this.isHeld(address)) yield address;
-      address += length;
+    for (let at = this.#nextHeld(start, 0); at >= 0; ) {
+      const length = this.lengthOf(start + at);
+      yield start + at;
+      at = this.#nextHeld(start, at + length);
     }
+  }
+
+  /** The offset of the first held entry from `from` on, in the segment that begins at this address; −1 if there is none. */
+  #nextHeld(start: number, from: number): number {
+    const segment = this.segmentOf(start);
+    if (segment === null) return -1;
+    const { buffer, end } = segment;
+    for (let at = from; at < end; at += lengthAt(buffer, at)) if (!isRemovedAt(buffer, at)) return at;
+    return -1;
   }
 
   /** Frees the emptiest segment by moving its entries. Yields after each. */
