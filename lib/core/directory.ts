@@ -48,6 +48,11 @@ export class Directory {
     return this.#membership.members().filter((m) => m.id !== self.id && m.state === 'alive');
   }
 
+  /** `alivePeers` without those to which the link is broken. */
+  reachablePeers(): Member[] {
+    return this.alivePeers().filter(({ id }) => !this.#network.isUnreachable(id));
+  }
+
   /** The node that owns the channel once draining nodes have left, or this node if clients cannot be sent there. */
   homeOf(channel: string): Home {
     const { self } = this.#membership;

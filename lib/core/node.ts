@@ -114,6 +114,10 @@ export class Core {
     return this.#parts.sessions;
   }
 
+  get balance(): Parts['balance'] {
+    return this.#parts.balance;
+  }
+
   get permissions(): Permissions {
     return this.#parts.permissions;
   }
@@ -146,6 +150,7 @@ export class Core {
     this.#parts.presence.tick(now);
     this.#parts.revocationSpread.tick(now);
     this.sessions.tick(now);
+    this.#parts.balance.tick(now);
     this.#parts.sessionMoves.tick(now);
     this.#parts.lifecycle.tick(now);
     this.#parts.network.tick(now);
@@ -387,6 +392,7 @@ export class Core {
       this.#parts.presence.nextWakeAt(),
       this.#parts.revocationSpread.nextWakeAt(),
       this.sessions.nextWakeAt(now),
+      this.#parts.balance.nextWakeAt(),
       this.#parts.sessionMoves.nextWakeAt(),
       this.#parts.lifecycle.nextWakeAt(),
       this.#parts.network.nextWakeAt(),

@@ -2,6 +2,7 @@
 import { withTime } from '../wire/entry-bytes.js';
 import { CLOSE } from '../wire/errors.js';
 import type { Slot } from '../wire/ids.js';
+import { LIMITS } from '../wire/limits.js';
 import { encodeMembership } from '../wire/membership.js';
 import { encodePresence } from '../wire/presence.js';
 import { encodeReplication } from '../wire/replication.js';
@@ -35,6 +36,7 @@ import { Reachability } from './reachability.js';
 import { PublishRouter } from './routing/publish-router.js';
 import { ClusterLoad } from './scaling/cluster-load.js';
 import type { ScalingOptions } from './scaling/options.js';
+import { ClientBalance } from './session/balance.js';
 import { SessionMoves } from './session/session-moves.js';
 import { Sessions, type SessionsPorts } from './session/sessions.js';
 import { Slices } from './slices.js';
@@ -53,7 +55,9 @@ export interface CoreOptions {
   readonly tokenLifetimeMs: number;
   /** New sessions that this node accepts per second. */
   readonly sessionsPerSecond: number;
-  /** How many of them may be moved here from other nodes. The default is all. */
+  /** Sessions that this node has descriptors for. The default is `LIMITS.connectionsMax`. */
+  readonly clientsMax?: number;
+  /** How many of `sessionsPerSecond` may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
   readonly drainTimeoutMs: number;
   /** The budget for long work in one turn: see slices.ts. */
@@ -95,6 +99,7 @@ export class Parts {
   readonly revocations: Revocations;
   readonly permissions: Permissions;
   readonly revocationSpread: RevocationSpread;
+  readonly balance: ClientBalance;
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
   readonly lifecycle: Lifecycle;
@@ -139,6 +144,7 @@ export class Parts {
     this.permissions = new Permissions(this.revocations);
     this.revocationSpread = this.#createSpread();
     this.presence = this.#createPresence(feedPorts);
+    this.balance = this.#createBalance();
     this.sessions = new Sessions(this.#sessionsPorts(), options.sessionsPerSecond);
     this.sessionMoves = this.#createMoves();
     this.queries = this.#createQueries(feedPorts);
@@ -162,7 +168,32 @@ export class Parts {
     const clients = this.sessions.admitted.size;
     const { cpu, traffic } = this.#ports.usage?.() ?? { cpu: 0, traffic: 0 };
     const used = { clients, cpu, traffic, history: this.channels.store.bytes };
-    return { type: 'load', connections: clients, report: this.load.report(used, this.directory.liveNodes(), now) };
+    const report = { ...this.load.report(used, this.directory.liveNodes(), now), clients: this.balance.report(now) };
+    return { type: 'load', connections: clients, report };
+  }
+
+  #createBalance(): ClientBalance {
+    return new ClientBalance({
+      random: this.#ports.random,
+      directory: this.directory,
+      weight: this.#options.membership.weight,
+      clientsMax: this.#options.clientsMax ?? LIMITS.connectionsMax,
+      clientsTarget: this.#options.scaling.targets.clients,
+      sessionCount: () => this.sessions.admitted.size + this.sessions.admissionQueueLength,
+      readerCount: (channel) => this.feeds.readerCount(channel),
+      isLeaving: () => this.lifecycle.state === 'draining',
+      broadcast: (clients) => {
+        const last = this.load.ownReport;
+        if (last === undefined) return 0;
+        const message = {
+          type: 'load',
+          connections: this.sessions.admitted.size,
+          report: { ...last, clients },
+        } as const;
+        for (const peer of this.network.linked) this.network.sendRouting(peer, message);
+        return this.network.linked.size;
+      },
+    });
   }
 
   #createMembership(options: MembershipOptions): Membership {
@@ -306,7 +337,7 @@ export class Parts {
     return {
       feeds: this.feeds,
       permissions: this.permissions,
-      homeOf: (channel) => this.directory.homeOf(channel),
+      balance: this.balance,
       fallbackUrls: (channel) => this.directory.fallbackUrls(channel, this.#options.channels.copies),
       successorCount: () => this.directory.alivePeers().length,
       publish: (request, now) => this.publishRouter.publish(request, now),
@@ -327,6 +358,8 @@ export class Parts {
         random: this.#ports.random,
         send: (to, message) => this.network.sendRouting(to, message),
         homeOf: (channel) => this.directory.homeOf(channel),
+        balance: this.balance,
+        slices: this.slices,
         sessions: () => this.sessions.admitted,
         admissionQueueLength: () => this.sessions.admissionQueueLength,
         sharesAddress: this.#options.relay,

@@ -63,6 +63,7 @@ export class PeerInbox {
         return this.#parts.sessionMoves.onGrant(from, m.count, m.spreadMs, now);
       case 'load':
         this.#parts.network.onLoad(from, m.connections);
+        this.#parts.balance.onReport(from, m.report?.clients);
         return this.#parts.load.onReport(from, m.report);
       case 'time':
         return this.#parts.network.onTime(from, m, now);
@@ -85,6 +86,7 @@ export class PeerInbox {
     this.#parts.publishRouter.onPeerGone(peer);
     this.#parts.remoteReads.onPeerReset(peer, now);
     this.#parts.handover.onPeerReset(peer);
+    this.#parts.balance.onReport(peer, undefined);
     this.#parts.presence.onPeerReset(peer, now);
   }
 }

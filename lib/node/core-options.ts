@@ -48,6 +48,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
     },
     relay: options.relay,
     sessionsPerSecond: options.connectRate,
+    clientsMax: connectionLimits(descriptorLimit()).clients,
     movesPerSecond: options.moveRate,
     tokenLifetimeMs: options.tokenLifetimeMs,
     drainTimeoutMs: options.drainTimeoutMs,

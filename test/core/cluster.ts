@@ -92,6 +92,7 @@ export class TestCluster {
       slots?: number;
       weight?: number;
       sessionsPerSecond?: number;
+      clientsMax?: number;
       scaling?: ScalingOptions;
       /** Journal records from which the node restores its history. */
       records?: Iterable<Uint8Array>;
@@ -119,6 +120,7 @@ export class TestCluster {
         channels,
         relay: false,
         sessionsPerSecond: options.sessionsPerSecond ?? 2_000,
+        ...(options.clientsMax === undefined ? {} : { clientsMax: options.clientsMax }),
         tokenLifetimeMs: 86_400_000,
         drainTimeoutMs: 10_000,
         scaling: options.scaling ?? SCALING_DEFAULTS,

@@ -96,6 +96,11 @@ export class Feeds {
     return feed === undefined ? [] : [...feed.liveReaders, ...feed.laggingReaders];
   }
 
+  readerCount(channel: string): number {
+    const feed = this.#feeds.get(channel);
+    return feed === undefined ? 0 : feed.liveReaders.length + feed.laggingReaders.size;
+  }
+
   /** Active streams from other nodes, by owner, to renew their leases. */
   interests(): Map<NodeId, { channel: string; streamId: number }[]> {
     const byOwner = new Map<NodeId, { channel: string; streamId: number }[]>();

@@ -44,6 +44,11 @@ export class ClusterLoad {
     this.#enough = new SlidingMax(options.fallMs);
   }
 
+  /** The last result of `report`. */
+  get ownReport(): LoadReport | undefined {
+    return this.#reports.get(this.#self);
+  }
+
   /** `report`: null from a node with an older version, which sends none. */
   onReport(from: NodeId, report: LoadReport | null): void {
     if (report !== null) this.#reports.set(from, report);

@@ -1,11 +1,14 @@
 /**
- * Moves sessions to their new homes after the table has changed. The new home limits the rate: other nodes tell it how many of
+ * Moves sessions to their new homes after the table has changed, and readers of crowds to emptier nodes. The new home limits the rate: other nodes tell it how many of
  * their sessions should move there, it divides its budget among these nodes, and each moves as many as it was granted, evenly
  * over time. Until then a session is served where it is.
  */
 import type { NodeId } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import type { Home } from '../directory.js';
 import type { Random } from '../random.js';
+import type { Slices } from '../slices.js';
+import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
 
 export const MOVE_TIMES = {
@@ -19,12 +22,19 @@ export const MOVE_TIMES = {
   sharedAddressDeadlineMs: 3_000,
   /** After this many attempts a session is served where it is, until its home changes. */
   attemptsMax: 3,
+  /** Readers of a crowd move once their node has been above its share for this long, so that a wave of arrivals moves none. */
+  unevenMs: 1_000,
 } as const;
+
+/** What it costs to find the home of one session, in the unit of `Slices`. */
+const SCAN_COST = 2;
 
 export interface SessionMovesPorts {
   readonly random: Random;
   send(to: NodeId, message: RoutingMessage): void;
-  homeOf(channel: string): { readonly self: boolean; readonly id: NodeId; readonly url: string };
+  homeOf(channel: string): Home;
+  readonly balance: ClientBalance;
+  readonly slices: Slices;
   sessions(): ReadonlySet<Session>;
   /** All nodes share one address. So a client stays until this node leaves, and then reconnects through that address. */
   readonly sharesAddress: boolean;
@@ -38,10 +48,13 @@ export class SessionMoves {
   readonly perSecond: number;
   readonly #ports: SessionMovesPorts;
   #needsScan = false;
+  #isScanning = false;
   #nextRoundAt = 0;
-  /** Sessions to move, by their home, which is checked again before each move. */
-  readonly #queued = new Map<NodeId, Session[]>();
-  readonly #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
+  /** Since when this node has had more than its share of the clients, with no move under way. */
+  #unevenSince = Number.POSITIVE_INFINITY;
+  /** Sessions to move, by their destination, which is checked again before each move. */
+  readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
+  #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
   /** Requests from other nodes that want to move sessions here. */
   readonly #requests = new Map<NodeId, { waiting: number; at: number }>();
 
@@ -50,15 +63,8 @@ export class SessionMoves {
     this.perSecond = perSecond;
   }
 
-  /** Number of sessions that can move to their home, or are moving. */
-  get #misplacedCount(): number {
-    let count = this.#moving.length;
-    for (const sessions of this.#queued.values()) count += sessions.length;
-    return count;
-  }
-
   get isIdle(): boolean {
-    return !this.#needsScan && this.#misplacedCount === 0;
+    return !this.#needsScan && !this.#isScanning && this.#queued.size + this.#moving.length === 0;
   }
 
   onTable(): void {
@@ -70,21 +76,21 @@ export class SessionMoves {
   }
 
   onGrant(from: NodeId, count: number, spreadMs: number, now: number): void {
-    const waiting = this.#queued.get(from);
-    if (waiting === undefined) return;
+    const queue = this.#queued.get(from);
+    if (queue === undefined) return;
+    const { url, sessions: waiting } = queue;
     const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : MOVE_TIMES.deadlineMs;
     let sent = 0;
     while (sent < count) {
       const session = waiting.pop();
       if (session === undefined) break;
       if (session.state !== 'open') continue;
-      const home = this.#homeOf(session);
-      if (home.self || home.id !== from) continue;
+      if (this.#homeOf(session).id !== from && !this.#fitsAnywhere(session)) continue;
       const afterMs = Math.floor(((sent + this.#ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
       session.send({
         type: 'move',
-        url: this.#ports.sharesAddress ? (session.directUrlOf?.(home.url) ?? '') : home.url,
+        url: this.#ports.sharesAddress ? (session.directUrlOf?.(url) ?? '') : url,
         afterMs,
         // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
         deadlineMs: MOVE_TIMES.deadlineMs,
@@ -96,57 +102,101 @@ export class SessionMoves {
   }
 
   nextWakeAt(): number {
-    const hasWork = this.#needsScan || this.#queued.size > 0 || this.#moving.length > 0 || this.#requests.size > 0;
+    const hasWork = !this.isIdle || this.#requests.size > 0 || this.#ports.balance.hasCrowds;
     return hasWork ? this.#nextRoundAt : Number.POSITIVE_INFINITY;
   }
 
   tick(now: number): void {
     if (now < this.#nextRoundAt) return;
     this.#nextRoundAt = now + MOVE_TIMES.roundMs;
-    if (this.#needsScan) this.#scan();
+    if (this.#isUneven(now) || (this.#needsScan && !this.#isScanning)) this.#beginScan();
     this.#expire(now);
     this.#requestGrants();
     this.#grant(now);
   }
 
   /** Clients without a channel are spread over the nodes by the time at which they connected. */
-  #homeOf({ homeChannel, firstConnectedAt }: Session): ReturnType<SessionMovesPorts['homeOf']> {
+  #homeOf({ homeChannel, firstConnectedAt }: Session): Home {
     return this.#ports.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
   }
 
-  #scan(): void {
+  /** Whether the session is as well off at any node with room as at its home. */
+  #fitsAnywhere(session: Session): boolean {
+    return this.#isInCrowd(session) || !this.#ports.balance.hasRoom(this.#homeOf(session).id);
+  }
+
+  #isInCrowd({ user, homeChannel }: Session): boolean {
+    return user === '' && this.#ports.balance.isCrowd(homeChannel);
+  }
+
+  /** True once each time that this node has been far above its share for `unevenMs`. */
+  #isUneven(now: number): boolean {
+    const { balance, sharesAddress } = this.#ports;
+    const isAbove = balance.hasCrowds && !sharesAddress && this.isIdle && balance.shares(false).isFarAboveShare;
+    this.#unevenSince = isAbove ? Math.min(this.#unevenSince, now) : Number.POSITIVE_INFINITY;
+    return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
+  }
+
+  #beginScan(): void {
+    const givesSurplus = this.#unevenSince !== Number.POSITIVE_INFINITY;
+    this.#unevenSince = Number.POSITIVE_INFINITY;
     this.#needsScan = false;
     this.#queued.clear();
     if (this.#ports.sharesAddress && !this.#ports.isLeaving()) return;
+    this.#isScanning = true;
+    this.#ports.slices.add(this.#scan(givesSurplus));
+  }
+
+  /** `givesSurplus`: readers of crowds move until this node has its share. */
+  *#scan(givesSurplus: boolean): Generator<number, void> {
+    const { balance, random } = this.#ports;
+    const isLeaving = this.#ports.isLeaving();
+    const shares = balance.shares(isLeaving);
+    let surplus = givesSurplus ? shares.surplus : 0;
     for (const session of this.#ports.sessions()) {
+      yield SCAN_COST;
       if (session.state !== 'open' || !session.movable || session.mustRelay) continue;
       // any node serves a client that only publishes equally well, so it stays until this node leaves
-      if (session.homeChannel === '' && !(session.hasPublished && this.#ports.isLeaving())) continue;
+      if (session.homeChannel === '' && !(session.hasPublished && isLeaving)) continue;
+      if (this.#fitsAnywhere(session)) {
+        // a client that has ignored a move is left alone while others can go in its place
+        const goes = isLeaving
+          ? session.ignoredMoves < MOVE_TIMES.attemptsMax
+          : session.ignoredMoves === 0 && this.#isInCrowd(session) && surplus-- > 0;
+        const peer = goes ? shares.draw(random) : undefined;
+        if (peer !== undefined) this.#enqueue(session, peer);
+        continue;
+      }
       const home = this.#homeOf(session);
       if (session.ignoredHomeNode !== home.id) session.ignoredMoves = 0;
-      if (home.self || session.ignoredMoves >= MOVE_TIMES.attemptsMax) continue;
-      const waiting = this.#queued.get(home.id) ?? [];
-      waiting.push(session);
-      this.#queued.set(home.id, waiting);
+      if (!home.self && session.ignoredMoves < MOVE_TIMES.attemptsMax) this.#enqueue(session, home);
     }
+    this.#isScanning = false;
+    // the first round need not wait
+    this.#requestGrants();
+  }
+
+  #enqueue(session: Session, { id, url }: Pick<Home, 'id' | 'url'>): void {
+    const queue = this.#queued.get(id);
+    if (queue === undefined) this.#queued.set(id, { url, sessions: [session] });
+    else queue.sessions.push(session);
   }
 
   /** Sessions that have not moved by their deadline stay here, and the next scan may ask them again. */
   #expire(now: number): void {
-    for (let i = this.#moving.length - 1; i >= 0; i--) {
-      const { session, home, deadlineAt } = this.#moving[i]!;
-      if (session.state === 'moving' && now < deadlineAt) continue;
-      this.#moving.splice(i, 1);
-      if (session.state !== 'moving') continue;
+    this.#moving = this.#moving.filter(({ session, home, deadlineAt }) => {
+      if (session.state !== 'moving') return false;
+      if (now < deadlineAt) return true;
       session.state = 'open';
       session.ignoredHomeNode = home;
       session.ignoredMoves++;
       this.#needsScan = true;
-    }
+      return false;
+    });
   }
 
   #requestGrants(): void {
-    for (const [to, sessions] of this.#queued) {
+    for (const [to, { sessions }] of this.#queued) {
       this.#ports.send(to, { type: 'move-ask', waiting: sessions.length });
     }
   }

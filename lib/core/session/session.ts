@@ -53,6 +53,7 @@ export class Session implements SessionHandle {
   readonly sink: SessionSink;
   /** This node must serve the client, whatever the table says. */
   readonly mustRelay: boolean;
+  readonly mayRedirect: boolean;
   readonly movable: boolean;
   readonly directUrlOf: SessionRequest['directUrlOf'];
   /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
@@ -84,6 +85,7 @@ export class Session implements SessionHandle {
     this.user = request.user;
     this.grants = request.grants;
     this.mustRelay = request.relay;
+    this.mayRedirect = !request.relay && request.isPlaced !== true;
     this.movable = request.movable;
     this.directUrlOf = request.directUrlOf;
     this.firstConnectedAt = request.firstConnectedAt;
@@ -227,7 +229,8 @@ export class Session implements SessionHandle {
 
   #subscribe(channel: string, after: After, now: number): void {
     const start = parseAfter(after);
-    if (this.#sessions.redirectToOwner(this, channel)) return;
+    const isFirst = this.homeChannel === '';
+    if (isFirst && !this.#sessions.place(this, channel, true)) return;
     this.#endSubscription(channel);
     const reader = new SessionReader(this, channel, start);
     if (this.user !== '' && channel === `@${this.user}`) {
@@ -241,6 +244,7 @@ export class Session implements SessionHandle {
     }
     this.#sessions.feeds.attach(reader, now);
     this.#sessions.presence.attach(reader, now);
+    if (isFirst) this.#sessions.balance.onAnonymousReader(channel, now);
   }
 
   #subscribeWith(presence: PresenceRequest | undefined, channel: string, after: After, now: number): void {

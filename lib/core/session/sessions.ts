@@ -19,6 +19,7 @@ import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
 import { TokenBucket } from '../token-bucket.js';
 import type { AppendRequest } from '../types.js';
+import type { ClientBalance } from './balance.js';
 import { FairQueue } from './fair-queue.js';
 import { Session, SessionReader } from './session.js';
 import type { SessionRequest, SessionSink } from './types.js';
@@ -26,8 +27,7 @@ import type { SessionRequest, SessionSink } from './types.js';
 export interface SessionsPorts {
   readonly feeds: Feeds;
   readonly permissions: Permissions;
-  /** The node that should serve this channel's readers, never one that is leaving. */
-  homeOf(channel: string): { readonly self: boolean; readonly id: string; readonly url: string };
+  readonly balance: ClientBalance;
   /** Where readers of the channel should connect if this node dies, best first; for '' any live nodes. */
   fallbackUrls(channel: string): readonly string[];
   /** Number of nodes that would take over sessions if this node died. */
@@ -61,6 +61,7 @@ export class Sessions {
   readonly feeds: Feeds;
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
+  readonly balance: ClientBalance;
   readonly admitted = new Set<Session>();
   readonly #ports: SessionsPorts;
   readonly #admission: TokenBucket;
@@ -79,6 +80,7 @@ export class Sessions {
     this.feeds = ports.feeds;
     this.permissions = ports.permissions;
     this.presence = ports.presence;
+    this.balance = ports.balance;
     this.#sessionsPerSecond = sessionsPerSecond;
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
@@ -93,10 +95,10 @@ export class Sessions {
     if (this.#closeIfRevoked(session, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
     if (this.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
-    if (request.user !== '' && this.#redirect(session, `@${request.user}`)) return session;
-    if (this.admitted.size >= LIMITS.connectionsMax) {
-      session.close(CLOSE.tooMany, 'this node has reached its limit of connections', now);
-    } else if (this.#waiting.size === 0 && this.#admission.take(now)) {
+    // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
+    const isPlacedNow = request.user !== '' || (this.balance.isFull && request.grants.isApp !== true);
+    if (isPlacedNow && !this.place(session, '', false)) return session;
+    if (this.#waiting.size === 0 && this.#admission.take(now)) {
       this.#admit(session, now);
     } else {
       this.#waiting.add(session, request.user, request.address ?? '');
@@ -118,9 +120,24 @@ export class Sessions {
     this.#openQueries.delete(session);
   }
 
-  /** Redirects an anonymous reader to the owner of the first channel that it subscribes to. */
-  redirectToOwner(session: Session, channel: string): boolean {
-    return session.user === '' && session.homeChannel === '' && this.#redirect(session, channel);
+  /**
+   * Returns whether this node serves the client. If not, redirects or refuses it, and closes the session. `channel`: the first
+   * that it reads; '' if that is not known yet. `isAdmitted`: the session is already counted.
+   */
+  place(session: Session, channel: string, isAdmitted: boolean): boolean {
+    // the app on an embedded node needs no descriptor, and a poll that does not wait ends at once
+    if (session.isHidden) return true;
+    const leaves = session.mayRedirect && !this.#ports.sharesAddress ? 'freely' : 'never';
+    const place = this.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
+    if (place === 'here') return true;
+    if (place === 'nowhere') {
+      session.close(CLOSE.tooMany, this.balance.refusal().message, 0);
+    } else {
+      const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
+      session.send({ type: 'redirect', url: place.url, reason });
+      session.close(CLOSE.redirect, 'served by another node', 0);
+    }
+    return false;
   }
 
   welcome(session: Session): ServerMessage {
@@ -282,16 +299,6 @@ export class Sessions {
     this.#announcedSpreadMs = this.spreadMs();
     this.#toNotify = [...this.admitted];
     this.#notifyAt = Math.min(this.#notifyAt, now + SESSION_TIMES.notifyMs);
-  }
-
-  /** Sends the client to the home of the channel, and closes the session. Returns false if this node serves the client. */
-  #redirect(session: Session, channel: string): boolean {
-    if (session.mustRelay || this.#ports.sharesAddress) return false;
-    const home = this.#ports.homeOf(channel);
-    if (home.self) return false;
-    session.send({ type: 'redirect', url: home.url, reason: `${home.id} serves ${channel}` });
-    session.close(CLOSE.redirect, 'served by another node', 0);
-    return true;
   }
 
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {

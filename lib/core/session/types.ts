@@ -63,6 +63,8 @@ export interface SessionRequest {
   readonly hidden?: boolean;
   /** This node must serve the client, whatever the table says. */
   readonly relay: boolean;
+  /** The transport has already decided that the client is not redirected. It may still be moved later. */
+  readonly isPlaced?: boolean;
   /** False if the client cannot follow a `move` (a plain EventSource, a long-poll). Then it stays at this node. */
   readonly movable: boolean;
   /** Present if the nodes relay, but this client can reach other nodes than this one. */

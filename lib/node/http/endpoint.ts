@@ -2,7 +2,6 @@
  * Handles the requests and upgrades of one port, on the node's own server or on an app's. Until the node is ready, they wait.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ServerOptions, WebSocketServer } from 'ws';
 import { SUBPROTOCOLS, type Subprotocol } from '../../wire/client.js';
@@ -22,6 +21,7 @@ import { Pipelining } from './pipelining.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
 import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
 import { Router, type Scope } from './router.js';
+import type { SocketKeeper } from './sockets.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
 /** How many a WebSocket may buffer: each needs extra memory, however small it is. */
@@ -34,10 +34,9 @@ const MONITORING_PATHS = /^\/(?:livez|readyz|metrics)\b/;
 
 /** What the endpoint needs from the server that has the port. */
 export interface EndpointPorts {
-  /** Call it for each request. Returns false for a connection's first request if there is no room for more clients. */
-  admits(socket: Socket): boolean;
-  /** The connection was refused, and is only open until the answer has arrived. */
-  onRefused(socket: Socket): void;
+  readonly keeper: SocketKeeper;
+  /** False if the port cannot make room for another connection. */
+  hasRoom(): boolean;
   /** @throws HalodError if the sender may not connect as a node */
   checkNode(request: IncomingMessage): void;
 }
@@ -83,7 +82,7 @@ export class HttpEndpoint {
     scope: Scope = 'all',
     sockets: SocketGateway | null = null,
   ): Promise<void> {
-    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets) };
+    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets, this.#ports.keeper) };
     await this.#parts.router.files.check();
   }
 
@@ -95,14 +94,17 @@ export class HttpEndpoint {
   }
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
-    if (!this.#pipelining.admits(response)) return this.#ports.onRefused(request.socket);
+    if (!this.#pipelining.admits(response)) return;
+    // a request that waits behind another one says nothing about the use of the connection
+    if (response.socket !== null) this.#ports.keeper.release(request.socket);
     this.lastAnswers.onRequest(request, response);
-    const isAdmitted = this.#ports.admits(request.socket) || MONITORING_PATHS.test(request.url ?? '');
+    const isAdmitted = this.#ports.hasRoom() || MONITORING_PATHS.test(request.url ?? '');
     this.#whenServing(() => this.#parts!.router.handle(request, response, isAdmitted));
   }
 
   onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     socket.on('error', destroy);
+    this.#ports.keeper.release(request.socket);
     const upgrade = (): void => this.#upgradeOrRefuse(request, socket, head);
     this.#whenServing(() => {
       const { quotas } = this.#parts!.context;
@@ -121,20 +123,28 @@ export class HttpEndpoint {
     try {
       this.#upgrade(request, socket, head);
     } catch (error) {
-      this.#refuse(request, socket, error);
+      this.#refuse(socket, error);
     }
   }
 
-  #refuse(request: IncomingMessage, socket: Duplex, error: unknown): void {
+  #refuse(socket: Duplex, error: unknown): void {
     const { stats, boundary } = this.#parts!.context;
     stats.httpErrors++;
     endWithTimeout(socket, rawError(boundary.handleError(error)));
-    this.#ports.onRefused(request.socket);
+  }
+
+  /** For a connection that gets no session. @throws HalodError `too-many` */
+  #countAsClient({ socket }: IncomingMessage): void {
+    const { context } = this.#parts!;
+    const { balance } = context.core;
+    if (balance.isFull) throw balance.refusal();
+    if (socket.destroyed) return;
+    this.#ports.keeper.keep(socket);
+    socket.once('close', balance.addClientWithoutSession());
   }
 
   #upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const { context, links, sockets } = this.#parts!;
-    const isAdmitted = this.#ports.admits(request.socket);
     const target = readTarget(request.url ?? '/');
     if (target.path === PEER_PATH) {
       this.#ports.checkNode(request);
@@ -143,29 +153,32 @@ export class HttpEndpoint {
       this.#peerSockets.handleUpgrade(request, socket, head, (ws) => {
         socket.off('error', destroy);
         rememberSocket(ws, request.socket);
+        this.#ports.keeper.keep(request.socket);
         links.accept(ws, request);
       });
       return;
     }
     const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
     if (target.path !== '/v1/ws' && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
-    if (!isAdmitted) throw connectionLimitError();
+    if (!this.#ports.hasRoom()) throw connectionLimitError();
     context.origins.check(request);
     if (name !== null) {
       if (sockets === null) throw noSuchSocket(name);
+      this.#countAsClient(request);
       const upgraded = sockets.onUpgrade({ request, name, query: target.query }, socket, head);
-      return void upgraded.catch((error: unknown) => this.#refuse(request, socket, error));
+      return void upgraded.catch((error: unknown) => this.#refuse(socket, error));
     }
     checkServing(context);
     checkNotDraining(context);
     const upgrade = readUpgradeRequest(request, target, context);
+    checkPlace(upgrade, context);
     const allowance = context.quotas.connect(request, 'connection');
     let isOpen = false;
     this.#clientSockets.handleUpgrade(request, socket, head, (ws) => {
       isOpen = true;
       socket.off('error', destroy);
       rememberSocket(ws, request.socket);
-      new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context);
+      new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context, this.#ports.keeper);
     });
     // `handleUpgrade` has already called back, unless it refused the handshake
     if (!isOpen) allowance.release();
@@ -182,6 +195,17 @@ export function createWebSocketServer(options: ServerOptions): WebSocketServer {
     closeTimeout: CLOSE_TIMEOUT_MS,
   };
   return new WebSocketServer({ ...commonOptions, ...options }).on('wsClientError', onBadHandshake);
+}
+
+/**
+ * Refuses a client that no node could serve, without the cost of a handshake. An app may only want to publish, which a full node
+ * allows. Without an API key, every client may be such an app.
+ * @throws HalodError `too-many`
+ */
+function checkPlace(upgrade: UpgradeRequest, { core: { balance }, authenticator, options }: NodeContext): void {
+  if (!balance.isFull || authenticator.isApiKey(upgrade.bearer)) return;
+  if (options.apiKey.length === 0 && !upgrade.isIdentified) return;
+  if (options.relay || upgrade.relay || !balance.hasRoomElsewhere) throw balance.refusal();
 }
 
 /** @throws HalodError */

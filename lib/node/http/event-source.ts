@@ -1,6 +1,6 @@
 /**
  * A plain `EventSource`, without halod's client. It reconnects only to the URL that it was last redirected to, and never after
- * a status other than 200. So it is not redirected, and a refusal that will pass reaches it as a stream that ends at once.
+ * a status other than 200. So only a busy node redirects it, and a refusal that will pass reaches it as a stream that ends at once.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { HalodError } from '../../wire/errors.js';

@@ -50,8 +50,8 @@ export class HttpListener {
     this.#server.maxHeadersCount = HEADERS_MAX;
     this.#sockets = new Sockets(this.#server, stats);
     this.endpoint = new HttpEndpoint({
-      admits: (socket) => this.#sockets.admits(socket),
-      onRefused: (socket) => this.#sockets.onRefused(socket),
+      keeper: this.#sockets,
+      hasRoom: () => true,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
     this.#server.on('clientError', onClientError);

@@ -37,6 +37,7 @@ import {
 } from './request.js';
 import { allowOrigin, connectionLimitError, noSuchSocket, sendError, sendJson, sendPreflight } from './respond.js';
 import { disconnect, kick, type RevocationCall, refresh, revoke } from './revocation-calls.js';
+import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
 import { parseSubscriptions } from './subscriptions.js';
 
@@ -66,13 +67,15 @@ export class Router {
   readonly files: StaticFiles;
   readonly #context: NodeContext;
   readonly #scope: Scope;
+  readonly #keeper: SocketKeeper;
   readonly #metrics: Metrics;
   /** By connection: the answers that the client has not read yet. */
   readonly #pending = new WeakMap<Socket, PendingAnswers>();
   /** By the path up to its first parameter, such as `/v1/history/`, then by method. */
   readonly #routes = new Map<string, Map<string, Route>>();
 
-  constructor(context: NodeContext, scope: Scope, sockets: SocketGateway | null) {
+  constructor(context: NodeContext, scope: Scope, sockets: SocketGateway | null, keeper: SocketKeeper) {
+    this.#keeper = keeper;
     this.#context = context;
     this.#scope = scope;
     this.#metrics = new Metrics(context);
@@ -207,7 +210,8 @@ export class Router {
     const { authenticator, quotas } = this.#context;
     const credentials = credentialsFrom(call.request, call.target.query);
     const hasApiKey = authenticator.isApiKey(credentials.bearer);
-    if (!hasApiKey) await quotas.waitForTurn(call.request);
+    if (hasApiKey) keepWhileAnswering(this.#keeper, call.response);
+    else await quotas.waitForTurn(call.request);
     const addressQuotas = hasApiKey ? [] : quotas.chargeAddress(call.request, bytes);
     const access = await authenticator.authenticate(credentials, call.request);
     // tokens are checked in other threads, so hundreds of requests may continue here in the same turn
@@ -276,7 +280,7 @@ export class Router {
     for (const quota of call.quotas)
       quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
     await this.#context.gate.ask(access, 'subscribe', channels);
-    return { request, response, target, access, channels, body };
+    return { request, response, target, access, channels, body, keeper: this.#keeper };
   }
 
   async #history(call: Call): Promise<void> {

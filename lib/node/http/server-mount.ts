@@ -85,8 +85,9 @@ export class ServerMount {
     this.#path = path;
     this.#stats = stats;
     this.endpoint = new HttpEndpoint({
-      admits: () => this.#busy.size <= this.#limits.clients,
-      onRefused: () => undefined,
+      // the connections are the app's, so none is closed to make room
+      keeper: { keep: () => undefined, release: () => undefined },
+      hasRoom: () => this.#busy.size <= this.#limits.connections,
       checkNode,
     });
     this.#stopIntercepting = this.#intercept();

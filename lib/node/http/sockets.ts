@@ -1,56 +1,65 @@
 /**
- * Tracks all connections to the port. When file descriptors run short, it refuses new clients, so that some are left for
- * other nodes and for files. If connections use up even the share of other nodes, each new one closes all that are idle between
- * requests, and the one that has waited longest for its first. Other nodes are not affected, because they send it immediately.
+ * Tracks all connections to the port, and keeps descriptors free for new ones. The core limits the number of readers, so that a
+ * reserve is left for other nodes, the app and monitoring. Any other connection may use that reserve too, but only until it is
+ * needed: then the one whose last request is the oldest is closed.
  */
-import type { Server } from 'node:http';
+import type { Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { type ConnectionLimits, connectionLimits, descriptorLimit } from '../limits/descriptors.js';
+import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
 import type { Stats } from '../stats.js';
 
 export class Sockets {
-  readonly #server: Server;
-  readonly #limits: ConnectionLimits;
   readonly #open = new Set<Socket>();
-  /** Connections whose first request has not arrived yet, or that were refused; the oldest first. */
-  readonly #silent = new Set<Socket>();
+  /** The connections that are not kept, in the order in which they would be closed. */
+  readonly #spare = new Set<Socket>();
 
-  constructor(server: Server, stats: Pick<Stats, 'sockets'>, limits = connectionLimits(descriptorLimit())) {
-    this.#server = server;
-    this.#limits = limits;
-    const [open, silent] = [this.#open, this.#silent];
+  constructor(server: Server, stats: Pick<Stats, 'sockets'>, max = connectionLimits(descriptorLimit()).connections) {
+    const [open, spare] = [this.#open, this.#spare];
     // one function for all sockets, because a closure for each would cost memory
     function onClose(this: Socket): void {
       open.delete(this);
-      silent.delete(this);
+      spare.delete(this);
       stats.sockets = open.size;
     }
     server.on('connection', (socket) => {
       open.add(socket);
-      silent.add(socket);
+      spare.add(socket);
       stats.sockets = open.size;
       socket.on('close', onClose);
-      if (open.size > limits.connections) this.#closeUnused();
+      if (open.size > max) this.#closeOldestSpare();
     });
   }
 
-  /** Call it for each request. Returns false for the first request of a connection if there is no room for more clients. */
-  admits(socket: Socket): boolean {
-    return !this.#silent.delete(socket) || this.#open.size <= this.#limits.clients;
+  /** The connection serves a reader, another node or the app, and is not closed to make room. */
+  keep(socket: Socket): void {
+    this.#spare.delete(socket);
   }
 
-  /** The connection was refused, and is only open until the answer has arrived. */
-  onRefused(socket: Socket): void {
-    if (!socket.destroyed) this.#silent.add(socket);
+  /** The connection is not kept any more, but is the last to be closed for now. */
+  release(socket: Socket): void {
+    this.#spare.delete(socket);
+    if (this.#open.has(socket)) this.#spare.add(socket);
   }
 
   destroyAll(): void {
     for (const socket of this.#open) socket.destroy();
   }
 
-  #closeUnused(): void {
-    this.#server.closeIdleConnections();
-    const [oldest] = this.#silent;
-    oldest?.destroy();
+  #closeOldestSpare(): void {
+    const [oldest] = this.#spare;
+    // its descriptor is free at once, but `close` is only emitted later
+    this.#spare.delete(oldest!);
+    this.#open.delete(oldest!);
+    oldest!.destroy();
   }
 }
+
+/** Keeps the connection of a request until its answer has ended. */
+export function keepWhileAnswering(keeper: SocketKeeper, response: ServerResponse): void {
+  const { socket } = response.req;
+  keeper.keep(socket);
+  response.once('close', () => keeper.release(socket));
+}
+
+/** What those who serve a connection tell its port. */
+export type SocketKeeper = Pick<Sockets, 'keep' | 'release'>;

@@ -18,6 +18,7 @@ import { poll } from '../transports/poll.js';
 import { StreamConnection } from '../transports/stream.js';
 import { isEventSource } from './event-source.js';
 import { afterFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
+import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import type { Subscriptions } from './subscriptions.js';
 
 /** How long a poll waits for a message. */
@@ -34,6 +35,7 @@ export interface Reader {
   readonly channels: readonly string[];
   /** Only with POST. */
   readonly body: Subscriptions | undefined;
+  readonly keeper: SocketKeeper;
 }
 
 interface ReadRequest {
@@ -58,10 +60,15 @@ export function subscribe(reader: Reader, context: NodeContext): void {
   checkServing(context);
   checkNotDraining(context);
   if (redirect(reader, context)) return;
-  const allowance = admit(response, access, 'connection', context);
+  const allowance = admit(reader, 'connection', context);
   // if the client understands the message `move`, this node may move it later
   const movable = isSet(target.query, 'moves');
-  new StreamConnection(response, { framing, access, movable, ...reading }, allowance, context);
+  new StreamConnection(
+    response,
+    { framing, access, movable, relay: mustRelay(reader, context), ...reading },
+    allowance,
+    context,
+  );
 }
 
 /** Resolves with the body of the answer; null if the client was redirected. @throws HalodError */
@@ -74,7 +81,7 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
   const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
   checkServing(context);
   if (redirect(reader, context)) return null;
-  const allowance = admit(response, access, 'poll', context);
+  const allowance = admit(reader, 'poll', context);
   const closed = new AbortController();
   response.on('close', () => {
     allowance.release();
@@ -86,7 +93,7 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
 }
 
 /** Counts the reader towards the limits of its address and user. @throws HalodError `too-many` */
-function admit(response: ServerResponse, access: Access, kind: 'connection' | 'poll', context: NodeContext): Allowance {
+function admit({ response, access, keeper }: Reader, kind: 'connection' | 'poll', context: NodeContext): Allowance {
   const { req: request, socket } = response;
   // if the client disconnected while its token was being checked, no `close` event will release the allowance
   if (response.destroyed) throw new HalodError('bad-request', 'the connection was closed');
@@ -94,6 +101,7 @@ function admit(response: ServerResponse, access: Access, kind: 'connection' | 'p
   if (socket === null) throw new HalodError('too-many', 'a stream or a poll needs a connection of its own');
   const allowance = context.quotas.connect(request, kind);
   allowance.admit(access, kind);
+  keepWhileAnswering(keeper, response);
   return allowance;
 }
 
@@ -143,14 +151,18 @@ export function checkServing(context: NodeContext): void {
 }
 
 /**
- * Redirects to the owner of the user's own channel or, for an anonymous reader, of the first channel that it names. Returns false
- * if this node should serve the reader, for example with `relay=1`.
+ * Redirects the reader if another node should serve it, and returns whether it did.
+ * @throws HalodError `too-many` if there is no room for it
  */
 function redirect(reader: Reader, context: NodeContext): boolean {
   const { request, response, target, access, channels } = reader;
-  if (context.options.relay || isSet(target.query, 'relay')) return false;
-  const home = context.core.homeOf(access.user === '' ? channels[0]! : `@${access.user}`);
-  if (home.self || isEventSource(request) || losesCredentials(reader, context)) return false;
+  const { balance } = context.core;
+  const leaves = mustRelay(reader, context) ? 'never' : isEventSource(request) ? 'if-busy' : 'freely';
+  const home = balance.place({ user: access.user, channel: channels[0] ?? '', leaves });
+  if (home === 'here') return false;
+  // the connection would take a descriptor from the reserve
+  if (balance.isFull) response.setHeader('connection', 'close');
+  if (home === 'nowhere') throw balance.refusal();
   context.stats.clientsRedirected++;
   response.writeHead(307, {
     location: home.url.replace(/\/+$/, '') + target.path + searchWithToken(request, target, context),
@@ -159,6 +171,10 @@ function redirect(reader: Reader, context: NodeContext): boolean {
   });
   response.end();
   return true;
+}
+
+function mustRelay(reader: Reader, context: NodeContext): boolean {
+  return context.options.relay || isSet(reader.target.query, 'relay') || losesCredentials(reader, context);
 }
 
 /** Whether the other node would not know the reader. Only a token that nodes require is moved into the URL of a redirect. */

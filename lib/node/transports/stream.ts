@@ -29,6 +29,8 @@ export interface StreamRequest {
   readonly starts?: ReadonlyMap<string, After>;
   /** The client's position belongs to other channels, so messages may be missing. */
   readonly hasMismatchedPosition: boolean;
+  /** No other node may serve the client. */
+  readonly relay: boolean;
   /** The client follows `move` events to other nodes. */
   readonly movable: boolean;
   /** What the client wants to know about each channel's members. */
@@ -218,7 +220,8 @@ export class StreamConnection extends ClientConnection implements SessionSink {
         grants,
         firstConnectedAt,
         info,
-        relay: true,
+        relay: request.relay,
+        isPlaced: true,
         movable: request.movable,
         directUrlOf: context.directUrls?.for(this.#response.req),
         ...(user === '' ? {} : { after: startOf(`@${user}`) }),

@@ -13,6 +13,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Access } from '../auth/authenticator.js';
+import type { SocketKeeper } from '../http/sockets.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientSocket, FrameReceiver } from './client-socket.js';
@@ -50,13 +51,21 @@ const EMPTY_PONG = pongFrame(Buffer.alloc(0));
 
 export class WebSocketConnection extends ClientConnection implements SessionSink, MessageHandler, FrameReceiver {
   readonly #ws: ClientSocket;
+  readonly #keeper: SocketKeeper;
   readonly #framing: 'ws-json' | 'ws-msgpack';
   /** null while messages are handled immediately, and after the end. */
   #state: State | null;
   #closed = false;
 
-  constructor(ws: ClientSocket, upgrade: UpgradeRequest, allowance: Allowance, context: NodeContext) {
+  constructor(
+    ws: ClientSocket,
+    upgrade: UpgradeRequest,
+    allowance: Allowance,
+    context: NodeContext,
+    keeper: SocketKeeper,
+  ) {
     super(context, allowance);
+    this.#keeper = keeper;
     this.#ws = ws;
     this.#framing = upgrade.subprotocol === 'halod.v1.msgpack' ? 'ws-msgpack' : 'ws-json';
     const { requiresTokens } = context.authenticator;
@@ -84,6 +93,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
 
   send(message: ServerMessage): void {
     if (this.#closed) return;
+    if (message.type === 'subscribed') this.#keepSocket(true);
     try {
       // `receive` charges the answers that are sent while it reads
       const isLate = message.type === 'history' && readingFrom !== this;
@@ -99,6 +109,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#closed) return;
     this.flush();
     this.#closed = true;
+    this.#keepSocket(false);
     if (code === CLOSE.redirect) this.context.stats.clientsRedirected++;
     try {
       this.#ws.close(code, closeReason(reason));
@@ -320,6 +331,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
       startOf = startPositionsOf(upgrade.after ?? 'now', [...upgrade.channels, ...ownChannel]);
       const ownStart = user === '' ? {} : { after: after ?? startOf(`@${user}`) };
       const request = { user, address, grants, firstConnectedAt, info, relay, movable: true, ...ownStart };
+      // beyond the limit of clients, only the app's own publishers may keep a descriptor
+      this.#keepSocket(!context.core.balance.isFull || context.authenticator.isApiKey(upgrade.bearer));
       this.session = context.core.openSession(this, { ...request, directUrlOf: upgrade.directUrlOf }, context.now());
     } catch (error) {
       return this.#closeWith(context.boundary.handleError(error));
@@ -327,6 +340,11 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     context.expiry.add(this, access);
     context.requestFlush();
     for (const channel of upgrade.channels) this.message({ type: 'subscribe', channel, after: startOf(channel) });
+  }
+
+  #keepSocket(isKept: boolean): void {
+    const { socket } = this;
+    if (socket !== null) this.#keeper[isKept ? 'keep' : 'release'](socket);
   }
 
   #handle(message: ClientMessage): void {
