@@ -1,5 +1,6 @@
 /** All cases of the workload `scale`, in the order in which they run. */
 import type { ScaleCase } from './case.js';
+import { crowd } from './cases/crowd.js';
 import { fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { leaving } from './cases/leaving.js';
@@ -8,6 +9,7 @@ import { backup, handover, joining, newChannels } from './cases/moving-history.j
 import { presence } from './cases/presence.js';
 
 export const SCALE_CASES: readonly ScaleCase[] = [
+  crowd,
   fanout,
   leaving,
   presence,

@@ -22,6 +22,7 @@ export interface Tally {
   /** Connections that a node refused or closed without naming another. */
   refused: number;
   moves: number;
+  redirects: number;
 }
 
 interface Frame {
@@ -86,8 +87,10 @@ class RoomReader {
       // a reader that resumes keeps its position, because the messages after it are still to come
       this.#position ||= frame.position;
       this.#onSubscribed();
-    } else if (frame.type === 'redirect') this.connect(frame.url);
-    else if (frame.type === 'move') {
+    } else if (frame.type === 'redirect') {
+      this.#tally.redirects++;
+      this.connect(frame.url);
+    } else if (frame.type === 'move') {
       this.#tally.moves++;
       setTimeout(() => socket === this.#socket && this.connect(frame.url), frame.afterMs);
     } else if (frame.type === 'gap' || frame.type === 'error') this.#tally.faults++;
@@ -97,7 +100,7 @@ class RoomReader {
 export class RoomReaders {
   readonly #setup: ReadersSetup;
   readonly #readers: RoomReader[] = [];
-  readonly #tally: Tally = { delivered: 0, faults: 0, refused: 0, moves: 0 };
+  readonly #tally: Tally = { delivered: 0, faults: 0, refused: 0, moves: 0, redirects: 0 };
 
   constructor(setup: ReadersSetup) {
     this.#setup = setup;

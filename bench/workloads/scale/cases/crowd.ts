@@ -1,0 +1,51 @@
+/**
+ * Anonymous readers of one channel all connect to the same node. Then a fourth node joins while messages are published. The work
+ * is that of moving its share of the readers to it, with these messages and the join itself.
+ */
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Figure } from '../../../harness/figures.js';
+import { mean } from '../../../harness/stats.js';
+import type { ScaleCase } from '../case.js';
+import { Room } from '../room.js';
+
+const OFF_SHARE_MAX_PERCENT = 10;
+const PUBLISH_PAUSE_MS = 1_000;
+/** The moves are over when there was none during this many messages. */
+const CALM_MESSAGES = 3;
+const MESSAGES_MAX = 60;
+
+export const crowd: ScaleCase = {
+  name: 'crowd',
+  title: 'An anonymous crowd, and a fourth node that joins',
+  unit: 'moved reader',
+  sizeName: 'readers',
+  usualSize: 3_000,
+  nodes: 3,
+  async run(bed, size) {
+    const room = await Room.fill(bed, size, 'anonymous', bed.cluster.urls.slice(0, 1));
+    const onThree = offShare(await room.clientsPerNode());
+    const redirects = { name: 'redirects per reader', value: (await room.count('redirects')) / size };
+    const measurement = await bed.measure(async () => {
+      await bed.addNode();
+      let moves = 0;
+      for (let sent = 0, calm = 0; sent < MESSAGES_MAX && (moves === 0 || calm < CALM_MESSAGES); sent++) {
+        await room.publish();
+        await pause(PUBLISH_PAUSE_MS);
+        const before = moves;
+        moves = await room.count('moves');
+        calm = moves === before ? calm + 1 : 0;
+      }
+      return moves;
+    });
+    const moved = { name: 'readers that moved', value: (100 * (await room.count('moves'))) / size, unit: '%' };
+    const onFour = offShare(await room.clientsPerNode());
+    return { ...measurement, figures: [onThree, redirects, onFour, moved, ...(await room.figures())] };
+  },
+};
+
+function offShare(clients: readonly number[]): Figure {
+  const share = mean(clients);
+  const value = (100 * Math.max(...clients.map((count) => Math.abs(count - share)))) / share;
+  const name = `furthest from its share, of ${clients.length} nodes (${clients.join(', ')})`;
+  return { name, value, unit: '%', goalMax: OFF_SHARE_MAX_PERCENT };
+}
