@@ -6,7 +6,7 @@ import { LeanWebSocket } from '../../harness/websocket.js';
 const CONNECTING_MAX = 64;
 const RETRY_MS = 500;
 
-export interface ReadersSetup {
+export interface RoomSetup {
   readonly channel: string;
   /** The readers connect to these in turn. */
   readonly urls: readonly string[];
@@ -98,11 +98,11 @@ class RoomReader {
 }
 
 export class RoomReaders {
-  readonly #setup: ReadersSetup;
+  readonly #setup: RoomSetup;
   readonly #readers: RoomReader[] = [];
   readonly #tally: Tally = { delivered: 0, faults: 0, refused: 0, moves: 0, redirects: 0 };
 
-  constructor(setup: ReadersSetup) {
+  constructor(setup: RoomSetup) {
     this.#setup = setup;
   }
 
@@ -131,4 +131,4 @@ export class RoomReaders {
   }
 }
 
-exposeToParent((setup: ReadersSetup) => new RoomReaders(setup));
+exposeToParent((setup: RoomSetup) => new RoomReaders(setup));

@@ -6,7 +6,7 @@ import { sum } from '../../harness/stats.js';
 import { until, viewOf } from '../../torture/harness/cluster.js';
 import { checkOpenFiles } from '../idle.js';
 import type { ScaleBed } from './bed.js';
-import type { ReadersSetup, RoomReaders, Tally } from './room-readers.js';
+import type { RoomReaders, RoomSetup, Tally } from './room-readers.js';
 
 export const ROOM_CHANNEL = 'room';
 const READERS_PER_PROCESS = 10_000;
@@ -30,7 +30,7 @@ export class Room {
     for (let first = 0; first < size; first += READERS_PER_PROCESS) {
       const count = Math.min(READERS_PER_PROCESS, size - first);
       const userPrefix = who === 'users' ? `user${first}-` : '';
-      const setup: ReadersSetup = { channel: ROOM_CHANNEL, urls, count, userPrefix };
+      const setup: RoomSetup = { channel: ROOM_CHANNEL, urls, count, userPrefix };
       const remote = await bed.startRemote<RoomReaders>(new URL('room-readers.js', import.meta.url), setup);
       room.#groups.push(remote.object);
     }
