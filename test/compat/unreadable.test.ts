@@ -161,9 +161,20 @@ testWithTar('only a directory that 1.0.0-rc.1 wrote stays open to older releases
       const node = await openStored(t, stored, { data });
       await untilRewritten(data);
       await node.close();
-      t.like(readHeader(join(data, file)), { records: FORMAT, admitsOldReleases }, archive);
+      t.like(readHeader(join(data, file)), { records: admitsOldReleases ? 2 : FORMAT, admitsOldReleases }, archive);
     }
   }
+});
+
+testWithTar('the first key closes a directory to 1.0.0-rc.1, which would drop it', async (t) => {
+  const stored = await unpack(t, join(ARCHIVES, '532e2758.tgz'));
+  const data = join(stored.folder, 'killed');
+  const node = await openStored(t, stored, { data });
+  await untilRewritten(data);
+  await node.publish('keyed', 1, { key: 'a' });
+  t.like(readHeader(join(data, 'history-000003.log')), { records: FORMAT, admitsOldReleases: false });
+  await node.close();
+  t.is((await (await openStored(t, stored, { data })).channelState('keyed')).get('a'), 1);
 });
 
 test('the lock of an older release is respected, and a file that is only named like a lock stays', async (t) => {
