@@ -40,7 +40,7 @@ export interface LifecyclePorts {
   /** Announces to the cluster that this node is now in this state. */
   announce(state: 'alive' | 'draining' | 'left', now: number): void;
   sessionCount(): number;
-  closeSessions(now: number): void;
+  closeSessions(): void;
   onStateChange(state: NodeState): void;
   onDrainProgress(progress: DrainProgress): void;
 }
@@ -164,7 +164,7 @@ export class Lifecycle {
   }
 
   #leave(now: number): void {
-    this.#ports.closeSessions(now);
+    this.#ports.closeSessions();
     this.#leftAt = now;
     this.#ports.announce('left', now);
   }

@@ -1,6 +1,5 @@
 /** Creates the parts of a node and connects them. The core (node.ts) passes them inputs and the time. */
 import { withTime } from '../wire/entry-bytes.js';
-import { CLOSE } from '../wire/errors.js';
 import type { Slot } from '../wire/ids.js';
 import { LIMITS } from '../wire/limits.js';
 import { encodeMembership } from '../wire/membership.js';
@@ -379,10 +378,7 @@ export class Parts {
         isAdopted: () => this.#core.isTableShared(),
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,
-        closeSessions: (now) => {
-          for (const session of [...this.sessions.admitted])
-            session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', now);
-        },
+        closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),
         onStateChange: (state) => this.#core.stateChanged(state),
         onDrainProgress: (progress) => this.#ports.onDrainProgress(progress),
       },

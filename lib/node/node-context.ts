@@ -13,9 +13,10 @@ import type { Quotas } from './limits/quotas.js';
 import type { SourceList } from './sources/status.js';
 import type { Stats } from './stats.js';
 import type { ClientBacklogs } from './transports/backlog.js';
+import type { Departures } from './transports/departures.js';
 import type { Pinger } from './transports/pinger.js';
-import type { WriteQueue } from './transports/socket-writer.js';
 import type { TokenExpiry } from './transports/token-expiry.js';
+import type { WriteQueue } from './transports/write-queue.js';
 
 export interface NodeContext {
   readonly core: Core;
@@ -30,6 +31,7 @@ export interface NodeContext {
   readonly directUrls: DirectUrls | null;
   readonly random: Random;
   readonly writes: WriteQueue;
+  readonly departures: Departures;
   readonly quotas: Quotas;
   readonly backlog: ClientBacklogs;
   readonly pinger: Pinger;

@@ -32,8 +32,9 @@ import type { Sources } from './sources/sources.js';
 import { Stats } from './stats.js';
 import { Disk } from './store/disk.js';
 import { ClientBacklogs } from './transports/backlog.js';
+import { Departures } from './transports/departures.js';
 import { Pinger } from './transports/pinger.js';
-import { WriteQueue } from './transports/socket-writer.js';
+import { WriteQueue } from './transports/write-queue.js';
 import { Usage } from './usage.js';
 import { Warnings } from './warnings.js';
 
@@ -121,7 +122,11 @@ export class Node extends AppCalls {
       requestFlush: () => this.#scheduler.requestFlush(),
       warn: (text) => this.#warnings.warn(text),
     });
-    this.#writes = new WriteQueue(this.stats, () => this.#scheduler.requestFlush());
+    this.#writes = new WriteQueue(
+      this.stats,
+      () => this.#scheduler.requestFlush(),
+      () => this.#core.slices,
+    );
     if (options.eventsUrl !== '') new Webhooks(this, options, () => this.#context);
   }
 
@@ -354,6 +359,7 @@ export class Node extends AppCalls {
       stats: this.stats,
       random: this.#random,
       writes: this.#writes,
+      departures: new Departures(() => this.#core.slices),
       backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
       pinger: this.#pinger,
       boundary: this.#boundary,

@@ -1,9 +1,11 @@
 /** How a connection writes the frames of one turn of the event loop. */
 import type { Socket } from 'node:net';
 import test from 'ava';
+import { Slices } from '../../lib/core/slices.js';
 import { Stats } from '../../lib/node/stats.js';
 import type { ClientFrame } from '../../lib/node/transports/frames.js';
-import { SocketWriter, WriteQueue } from '../../lib/node/transports/socket-writer.js';
+import { SocketWriter } from '../../lib/node/transports/socket-writer.js';
+import { WriteQueue } from '../../lib/node/transports/write-queue.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 
 class TestWriter extends SocketWriter {
@@ -34,8 +36,19 @@ class TestWriter extends SocketWriter {
   }
 }
 
+/** `turn` ends a turn as the core does. */
+function createQueue(requestFlush: () => void = () => undefined): { writes: WriteQueue; turn(): void } {
+  const slices = new Slices(() => undefined);
+  const writes = new WriteQueue(new Stats(), requestFlush, () => slices);
+  const turn = (): void => {
+    writes.flush();
+    slices.run(0);
+  };
+  return { writes, turn };
+}
+
 test('all frames of one turn for a socket are sent in one write, in order', (t) => {
-  const writes = new WriteQueue(new Stats(), () => undefined);
+  const writes = createQueue().writes;
   const writer = new TestWriter(writes);
   const turns: ClientFrame[][] = [['a'], ['b', 'c', 'd'], [Buffer.from('é'), 'e', Buffer.from('f')]];
   for (const frames of turns) {
@@ -47,7 +60,7 @@ test('all frames of one turn for a socket are sent in one write, in order', (t) 
 
 test('a turn requests only one flush, and none if one will follow anyway', (t) => {
   let requests = 0;
-  const writes = new WriteQueue(new Stats(), () => requests++);
+  const writes = createQueue(() => requests++).writes;
   const [one, other] = [new TestWriter(writes), new TestWriter(writes)];
   one.send('a');
   one.send('b');
@@ -65,21 +78,20 @@ test('a turn requests only one flush, and none if one will follow anyway', (t) =
 });
 
 test('if one turn produces more than the queue may hold, the part that fits is written and the connection closes', (t) => {
-  const stats = new Stats();
-  const writes = new WriteQueue(stats, () => undefined);
+  const { writes } = createQueue();
   const writer = new TestWriter(writes);
   const frame = 'x'.repeat(64 * 1024);
   for (let bytes = 0; bytes <= LIMITS.clientQueueBytesMax; bytes += frame.length) writer.send(frame);
   writes.flush();
   t.is(writer.closeCount, 1);
-  t.is(stats.closedSlow, 1);
+  t.is(writes.stats.closedSlow, 1);
   const written = writer.written.join('').length;
   t.true(written <= LIMITS.clientQueueBytesMax);
   t.true(written + frame.length > LIMITS.clientQueueBytesMax);
 });
 
 test('a client is behind while too much written data is unread, or if one turn has produced even more for it', (t) => {
-  const writer = new TestWriter(new WriteQueue(new Stats(), () => undefined));
+  const writer = new TestWriter(createQueue().writes);
   writer.send('x'.repeat(LIMITS.ephemeralQueueBytesMax + 1));
   t.false(writer.isBehind);
   writer.unread = LIMITS.ephemeralQueueBytesMax + 1;
@@ -87,4 +99,38 @@ test('a client is behind while too much written data is unread, or if one turn h
   writer.unread = 0;
   writer.send('x'.repeat(LIMITS.clientQueueBytesMax / 2));
   t.true(writer.isBehind);
+});
+
+for (const size of [1_000, 10_000]) {
+  test(`a message to ${size} readers takes many short turns, and other channels do not wait for it`, (t) => {
+    const { writes, turn } = createQueue();
+    const room = Array.from({ length: size }, () => new TestWriter(writes));
+    const other = new TestWriter(writes);
+    const served = () => room.filter(({ written }) => written.length > 0).length;
+    for (const reader of room) reader.send('goal');
+    other.send('hello');
+    room.at(-1)!.send('private');
+    turn();
+    t.deepEqual([other.written, room.at(-1)!.written], [['hello'], ['goalprivate']]);
+    t.true(served() < 200);
+    for (let turns = 0; turns < size / 50; turns++) {
+      const before = served();
+      turn();
+      t.true(served() - before <= 100);
+    }
+    t.is(served(), size);
+  });
+}
+
+test('if messages come faster than slices write them, little collects for each reader, and the order is kept', (t) => {
+  const { writes, turn } = createQueue();
+  const room = Array.from({ length: 2_000 }, () => new TestWriter(writes));
+  const messages = Array.from({ length: 600 }, (_, i) => `${i},`);
+  for (const [i, message] of messages.entries()) {
+    for (const reader of room) reader.send(message);
+    if (i % 30 === 29) turn();
+  }
+  for (let turns = 0; turns < 40; turns++) turn();
+  t.true(room.every(({ written }) => written.join('') === messages.join('')));
+  t.true(room.every(({ written }) => written.every((frames) => frames.split(',').length <= 130)));
 });

@@ -47,8 +47,8 @@ export interface LongPollPorts<M> {
   requestFlush(): void;
   /** Must call `onTimer` after this time, and replaces an earlier timer. */
   setTimer(ms: number): void;
-  /** Must call `finish(null)` at the end of this turn, so that all its messages go into one answer. */
-  finishSoon(): void;
+  /** Must call `finish(null)`, but not before the end of this turn, so that all its messages go into one answer. */
+  finishSoon(cause: object | undefined): void;
   /** An error that the core threw while it handled the poll. */
   onUnexpectedError?(error: unknown): void;
   /** The poll is over. Must call `release` and send the answer, but only after the core has returned. */
@@ -199,7 +199,7 @@ export class LongPoll<M> implements SessionSink {
     }
     this.messages.push(this.#ports.render(entry));
     this.#request.positions.advance(entry);
-    this.#finishSoon();
+    this.#finishSoon(entry);
   }
 
   send(message: ServerMessage): void {
@@ -226,7 +226,7 @@ export class LongPoll<M> implements SessionSink {
       case 'members':
       case 'members-changed':
         this.presence.push(message);
-        return this.#finishSoon();
+        return this.#finishSoon(message);
       case 'error':
         return this.finish(message.error);
       case 'connected':
@@ -296,10 +296,11 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.requestFlush();
   }
 
-  #finishSoon(): void {
+  /** `cause`: a message that other polls may get too. */
+  #finishSoon(cause?: object): void {
     this.#isDue = true;
     if (this.#isFinishing || !this.#request.positions.isComplete) return;
     this.#isFinishing = true;
-    this.#ports.finishSoon();
+    this.#ports.finishSoon(cause);
   }
 }

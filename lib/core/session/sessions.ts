@@ -17,6 +17,7 @@ import { historyAnswer } from '../history/history-answer.js';
 import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
+import type { Slices, Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import type { AppendRequest } from '../types.js';
 import type { ClientBalance } from './balance.js';
@@ -56,6 +57,8 @@ export const SESSION_TIMES = {
 
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
+/** Of closing one session, in the unit of `Slices`. */
+const CLOSE_COST = 30;
 
 export class Sessions {
   readonly feeds: Feeds;
@@ -112,6 +115,14 @@ export class Sessions {
     if (messages === null) return;
     if (messages.length < WAITING_MESSAGES_MAX) messages.push(message);
     else session.close(CLOSE.tooMany, 'too many messages before the connection was accepted', 0);
+  }
+
+  /** Closes the sessions that this node has now, because it leaves. */
+  *closeAll(slices: Pick<Slices, 'now'>): Work {
+    for (const session of [...this.admitted]) {
+      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', slices.now);
+      yield CLOSE_COST;
+    }
   }
 
   remove(session: Session): void {

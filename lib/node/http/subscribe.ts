@@ -102,6 +102,7 @@ function admit({ response, access, keeper }: Reader, kind: 'connection' | 'poll'
   const allowance = context.quotas.connect(request, kind);
   allowance.admit(access, kind);
   keepWhileAnswering(keeper, response);
+  context.departures.watch(socket);
   return allowance;
 }
 

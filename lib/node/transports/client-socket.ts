@@ -3,6 +3,7 @@
  * idle connection, and a look-up for each message. While it is paused, it also keeps the frames that ws still emits.
  */
 import { WebSocket } from 'ws';
+import type { Departures } from './departures.js';
 import { parseRest, stopParsing } from './ws-internals.js';
 
 /** Receives the frames of a client. */
@@ -24,6 +25,8 @@ interface Frame {
 
 export class ClientSocket extends WebSocket {
   connection: FrameReceiver | null = null;
+  /** If it is set, the closing handshake waits for its slice. */
+  departures: Departures | null = null;
   /** Frames that arrived during a pause: at most one, unless the parser of ws could not be stopped. */
   #waiting: Frame[] | null = null;
 
@@ -37,6 +40,12 @@ export class ClientSocket extends WebSocket {
     else if (event === 'close') connection.onEnd();
     else return false;
     return true;
+  }
+
+  /** ws also calls it, to answer the client's close frame. */
+  override close(code?: number, reason?: string | Buffer): void {
+    if (this.departures === null) super.close(code, reason);
+    else this.departures.add(() => super.close(code, reason));
   }
 
   override pause(): void {

@@ -6,6 +6,9 @@ import type { NodeContext } from '../node-context.js';
 import { jsonOf } from './frames.js';
 import type { Pingable } from './pinger.js';
 
+/** Of ending a poll and sending its answer, in the unit of `Slices`. */
+const ANSWER_COST = 100;
+
 export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
   readonly access: Access;
 }
@@ -46,14 +49,17 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           );
         },
         onUnexpectedError: (error) => longPoll.finish(boundary.handleError(error).toBody()),
-        finishSoon: () => void setImmediate(() => longPoll.finish(null)),
+        finishSoon: (cause) => {
+          const flush = (): void => longPoll.finish(null);
+          context.writes.add({ flushes: 'never', flushCost: ANSWER_COST, flush }, cause ?? longPoll, 0);
+        },
         onFinished: (error) => {
           clearTimeout(timer);
-          stats.polls--;
           pinger.delete(pingable);
           stats.deliveries += longPoll.messages.length;
           // later, because `release` calls the core, which may still be running
           const answer = (): void => {
+            stats.polls--;
             longPoll.release();
             if (error) reject(new HalodError(error.code, error.message));
             else resolve(longPoll.answer());

@@ -5,50 +5,23 @@
  */
 import type { Socket } from 'node:net';
 import { LIMITS } from '../../wire/limits.js';
-import type { Stats } from '../stats.js';
 import { bufferOf, type ClientFrame } from './frames.js';
+import type { Flushable, WriteQueue } from './write-queue.js';
 
 /** Frames with more bytes in total are written one by one instead of being copied together. */
 const JOIN_BYTES_MAX = 128 * 1024;
+/** In the unit of `Slices`. */
+const WRITE_COST = 20;
 
-/** Connections with data to write, which are flushed once per turn. */
-export class WriteQueue {
-  readonly stats: Stats;
-  #waiting: SocketWriter[] = [];
-  readonly #requestFlush: () => void;
-  #expectsFlush = false;
-
-  constructor(stats: Stats, requestFlush: () => void) {
-    this.stats = stats;
-    this.#requestFlush = requestFlush;
-  }
-
-  add(writer: SocketWriter): void {
-    if (this.#waiting.push(writer) === 1 && !this.#expectsFlush) this.#requestFlush();
-  }
-
-  /** Call it when a `flush` is sure to follow, so that writers added until then do not request another one. */
-  expectFlush(): void {
-    this.#expectsFlush = true;
-  }
-
-  flush(): void {
-    this.#expectsFlush = false;
-    const writers = this.#waiting;
-    if (writers.length === 0) return;
-    this.#waiting = [];
-    for (const writer of writers) writer.flush();
-  }
-}
-
-export abstract class SocketWriter {
+export abstract class SocketWriter implements Flushable {
+  flushes: Flushable['flushes'] = 'never';
   readonly #queue: WriteQueue;
-  /** The first frame of this turn, and the strings joined to it. */
+  /** The first frame since the last write, and the strings joined to it. */
   #first: ClientFrame | null = null;
   /** The first frame that could not be joined, and all after it. */
   #more: ClientFrame[] | null = null;
   #bytes = 0;
-  /** The queue exceeded its limit within one turn. Further frames are dropped, and the connection will be closed. */
+  /** The queue exceeded its limit between two writes. Further frames are dropped, and the connection will be closed. */
   #hasOverflowed = false;
 
   constructor(queue: WriteQueue) {
@@ -60,7 +33,7 @@ export abstract class SocketWriter {
   /** Closes the connection of a client that reads too slowly. Called at most once, and never from inside `push`. */
   protected abstract closeSlow(): void;
 
-  /** Bytes pushed in this turn, not written yet. */
+  /** Bytes that were pushed and are not written yet. */
   protected get queuedBytes(): number {
     return this.#bytes;
   }
@@ -71,16 +44,20 @@ export abstract class SocketWriter {
     return waiting > LIMITS.ephemeralQueueBytesMax || this.#bytes > LIMITS.clientQueueBytesMax / 2;
   }
 
+  get flushCost(): number {
+    return WRITE_COST;
+  }
+
   get full(): boolean {
     return this.#hasOverflowed;
   }
 
-  protected push(frame: ClientFrame): void {
+  /** `message`: what the frame encodes, if other connections may get it too. */
+  protected push(frame: ClientFrame, message: unknown = frame): void {
     if (this.#hasOverflowed) return;
     this.#bytes += frame.length;
     if (this.#first === null) {
       this.#first = frame;
-      this.#queue.add(this);
     } else if (this.#bytes > LIMITS.clientQueueBytesMax) {
       this.#hasOverflowed = true;
       this.#bytes -= frame.length;
@@ -88,6 +65,7 @@ export abstract class SocketWriter {
       if (this.#more === null) this.#joinOrAdd(frame, this.#first);
       else this.#more.push(frame);
     }
+    this.#queue.add(this, message, frame.length);
   }
 
   #joinOrAdd(frame: ClientFrame, first: ClientFrame): void {

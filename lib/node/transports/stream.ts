@@ -87,10 +87,10 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     try {
       if (this.#sharesFrames) {
         this.#lastPosition = positionOf(entry);
-        return this.push(frameOf(entry, this.#framing));
+        return this.push(frameOf(entry, this.#framing), entry);
       }
       this.#positions.advance(entry);
-      this.#pushJson('', jsonOf(entry));
+      this.#pushJson('', jsonOf(entry), entry);
     } catch (error) {
       this.onUnexpectedError(error);
     }
@@ -139,7 +139,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
       default:
         message satisfies never;
     }
-    this.#pushJson(message.type, jsonOfMessage(message));
+    this.#pushJson(message.type, jsonOfMessage(message), message);
   }
 
   close(code: number, reason: string): void {
@@ -153,8 +153,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   ping(): void {
     // the client cannot answer, so it never times out
     this.alive = true;
-    const { socket } = this;
-    if (socket !== null) this.write(socket, HEARTBEAT[this.#framing]);
+    if (!this.#closed) this.push(HEARTBEAT[this.#framing], HEARTBEAT);
   }
 
   onPingTimeout(): void {
@@ -253,11 +252,11 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     this.#lastPosition = null;
   }
 
-  #pushJson(event: string, json: string): void {
+  #pushJson(event: string, json: string, message?: object): void {
     if (this.#framing === 'ndjson')
-      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`));
+      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`), message);
     const id = this.#hasPosition ? this.#positions.toString() : '';
-    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)));
+    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)), message);
   }
 
   /** Adds the whole stream's position, because NDJSON has no separate id. */

@@ -74,6 +74,9 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     this.#state = { at: 'new', upgrade, timer };
     context.stats.webSockets++;
     ws.connection = this;
+    ws.departures = context.departures;
+    const { socket } = this;
+    if (socket !== null) context.departures.watch(socket);
     // pauses if the address has exceeded its quota, so that reconnecting does not evade the limits
     allowance.spend(this, 0, 0);
     if (upgrade.isIdentified) this.#authenticate(upgrade, {});
@@ -85,7 +88,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
     this.context.stats.deliveries++;
     try {
-      this.push(frameOf(entry, this.#framing));
+      this.push(frameOf(entry, this.#framing), entry);
     } catch (error) {
       this.onUnexpectedError(error);
     }
@@ -98,7 +101,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
       // `receive` charges the answers that are sent while it reads
       const isLate = message.type === 'history' && readingFrom !== this;
       const frame = serverFrame(message, this.#framing);
-      this.push(frame);
+      this.push(frame, message);
       if (isLate) this.allowance?.chargeSentBytes(payloadOf(frame).length);
     } catch (error) {
       this.onUnexpectedError(error);
@@ -229,9 +232,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#closed) return;
     // a paused connection cannot receive the answer to a ping, so it must not time out
     if (this.#ws.isPaused) this.alive = true;
-    const { socket } = this;
     if (unreadInputBytes(this.#ws) > 0) this.context.backlog.update(this);
-    if (socket !== null) this.write(socket, PING_FRAME);
+    this.push(PING_FRAME);
   }
 
   onPingTimeout(): void {

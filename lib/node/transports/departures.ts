@@ -1,0 +1,49 @@
+/**
+ * Ends the connections of clients in slices. It takes about 90 µs to end one, mostly in Node and ws, and Node reports all that have
+ * ended in the same turn. Without this, the audience of a large room would stop the node for a second when it leaves.
+ */
+import type { Socket } from 'node:net';
+import { Deque } from '../../core/memory/deque.js';
+import type { Slices, Work } from '../../core/slices.js';
+
+/** Of one step, in the unit of `Slices`. A connection ends in two or three. */
+const STEP_COST = 40;
+
+export class Departures {
+  readonly #steps = new Deque<() => void>();
+  readonly #slices: () => Pick<Slices, 'add'>;
+  /** One function for all sockets, because a closure for each would cost memory. */
+  readonly #emit: Socket['emit'];
+
+  constructor(slices: () => Pick<Slices, 'add'>) {
+    this.#slices = slices;
+    const departures = this;
+    this.#emit = function (this: Socket, event: string | symbol, ...args: unknown[]): boolean {
+      const { emit } = Object.getPrototypeOf(this) as { emit(event: string | symbol, ...args: unknown[]): boolean };
+      if (event !== 'end' && event !== 'close') return emit.call(this, event, ...args);
+      departures.add(() => void emit.call(this, event, ...args));
+      return true;
+    };
+  }
+
+  /** From now on the listeners of the socket learn of its end in a slice. */
+  watch(socket: Socket): void {
+    socket.emit = this.#emit;
+  }
+
+  /** Runs a step after all earlier ones: at the end of this turn, unless many are waiting. */
+  add(step: () => void): void {
+    this.#steps.push(step);
+    if (this.#steps.length === 1) this.#slices().add(this.#run());
+  }
+
+  *#run(): Work {
+    for (;;) {
+      // it stays in the queue while it runs, so that a step which it adds starts no second loop
+      this.#steps.peek()!();
+      this.#steps.shift();
+      if (this.#steps.length === 0) return;
+      yield STEP_COST;
+    }
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * Connections with data to write. They are flushed at the end of the turn. But a write takes about 20 µs, so a message to a large
+ * room would hold up all other channels: most of its readers are flushed in slices, over the next turns.
+ */
+import { Deque } from '../../core/memory/deque.js';
+import type { Slices, Work } from '../../core/slices.js';
+import type { Stats } from '../stats.js';
+
+/** So many readers of one message are flushed in the same turn, so that small rooms never wait for large ones. */
+const READERS_AT_ONCE = 64;
+/** The most that a turn spends on all such writes, in the unit of `Slices`. */
+const COST_AT_ONCE = 10_000;
+/**
+ * If messages come faster than the slices write them, a turn writes more: one connection for this many frames or bytes that were
+ * added to deferred ones. So no more than about this much collects for each.
+ */
+const DEFERRED_MAX = { frames: 64, bytes: 512 * 1024 } as const;
+
+export interface Flushable {
+  /** `now`: at the end of this turn. `later`: in a slice. Only the queue sets it. */
+  flushes: 'never' | 'now' | 'later';
+  /** In the unit of `Slices`. */
+  readonly flushCost: number;
+  /** Must not throw. */
+  flush(): void;
+}
+
+export class WriteQueue {
+  readonly stats: Stats;
+  #now: Flushable[] = [];
+  #costNow = 0;
+  /** May also hold connections that have been flushed since. */
+  readonly #later = new Deque<Flushable>();
+  /** Deferred connections that this turn has to flush, because of `DEFERRED_MAX`. */
+  #owed = 0;
+  #lastMessage: unknown = null;
+  #readersOfLast = 0;
+  readonly #requestFlush: () => void;
+  readonly #slices: () => Pick<Slices, 'add'>;
+  #expectsFlush = false;
+  #isSlicing = false;
+
+  constructor(stats: Stats, requestFlush: () => void, slices: () => Pick<Slices, 'add'>) {
+    this.stats = stats;
+    this.#requestFlush = requestFlush;
+    this.#slices = slices;
+  }
+
+  /** Call it for each frame. `message` is the same object for all its readers, who get it one after the other. */
+  add(connection: Flushable, message: unknown, bytes: number): void {
+    this.#readersOfLast = message === this.#lastMessage ? this.#readersOfLast + 1 : 1;
+    this.#lastMessage = message;
+    if (connection.flushes === 'now') return;
+    if (this.#readersOfLast <= READERS_AT_ONCE && this.#costNow < COST_AT_ONCE) {
+      connection.flushes = 'now';
+      this.#costNow += connection.flushCost;
+      if (this.#now.push(connection) === 1 && !this.#expectsFlush) this.#requestFlush();
+    } else if (connection.flushes === 'later') {
+      this.#owed += 1 / DEFERRED_MAX.frames + bytes / DEFERRED_MAX.bytes;
+    } else {
+      connection.flushes = 'later';
+      this.#later.push(connection);
+      if (!this.#isSlicing) this.#beginSlices();
+    }
+  }
+
+  /** Call it when a `flush` is sure to follow, so that connections added until then do not request another one. */
+  expectFlush(): void {
+    this.#expectsFlush = true;
+  }
+
+  flush(): void {
+    this.#expectsFlush = false;
+    this.#lastMessage = null;
+    for (; this.#owed >= 1; this.#owed--) this.#flushOldest();
+    const connections = this.#now;
+    if (connections.length === 0) return;
+    this.#now = [];
+    this.#costNow = 0;
+    for (const connection of connections) {
+      connection.flushes = 'never';
+      connection.flush();
+    }
+  }
+
+  #beginSlices(): void {
+    this.#isSlicing = true;
+    this.#slices().add(this.#flushInSlices());
+  }
+
+  *#flushInSlices(): Work {
+    while (this.#later.length > 0) yield this.#flushOldest();
+    this.#isSlicing = false;
+  }
+
+  /** Returns the cost. */
+  #flushOldest(): number {
+    const connection = this.#later.shift();
+    if (connection?.flushes !== 'later') return 1;
+    connection.flushes = 'never';
+    connection.flush();
+    return connection.flushCost;
+  }
+}
