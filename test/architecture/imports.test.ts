@@ -45,7 +45,7 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Circles of imports that remain, each by a file in it. Add none, and remove each one that is untied. */
-const CIRCLES = ['lib/core/channel/slot.ts', 'lib/core/session/sessions.ts'];
+const CIRCLES = ['lib/core/session/sessions.ts'];
 
 const IMPORT =
   /(?:^|\n)\s*(?:import|export)\s[^;'"]*?from\s*['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|(?:^|\n)import\s+['"]([^'"]+)['"]/g;

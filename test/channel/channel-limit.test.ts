@@ -1,7 +1,6 @@
 import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
-import { Deque } from '../../lib/core/memory/deque.js';
 import { Slices } from '../../lib/core/slices.js';
 import { bytesOf } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
@@ -16,7 +15,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
     onGap: () => undefined,
   });
   const slot = store.slot(0);
-  const log = store.addLog('log12345' as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, new Deque());
+  const log = store.addLog('log12345' as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, true);
   for (let i = 1; i <= 100; i++) {
     const name = `room:${i}`;
     const channel = store.addChannel(name, slot, i);

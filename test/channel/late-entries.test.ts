@@ -4,7 +4,6 @@ import test from 'ava';
 import type { Channel } from '../../lib/core/channel/channel.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
-import { Deque } from '../../lib/core/memory/deque.js';
 import { offsetOf } from '../../lib/core/memory/segments.js';
 import { Slices } from '../../lib/core/slices.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
@@ -29,7 +28,7 @@ function storeAt(time: number): ChannelStore {
 function entryIn(log: string, time: number, message: Partial<NewMessage>): { log: LogId; bytes: Buffer } {
   const store = storeAt(time);
   const slot = store.slot(0);
-  const ownLog = store.addLog(log as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, new Deque());
+  const ownLog = store.addLog(log as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, true);
   const channel = store.addChannel('room', slot, 0);
   const full = { channel: 'room', user: '', publisher: '', explicitId: `id-${log}`, seq: 0, data: '1', ...message };
   store.append(ownLog, channel, bytesOf(full), 0);

@@ -9,10 +9,9 @@ import { othersIn, type Position, shortened } from '../../wire/position.js';
 import type { IdIndex } from '../memory/id-index.js';
 import type { Segments } from '../memory/segments.js';
 import { ChannelPart } from './channel-part.js';
-import type { SlotLog } from './log.js';
+import type { ParentSlot, SlotLog } from './log.js';
 import type { HistoryLimits } from './options.js';
 import { Producers } from './producers.js';
-import type { SlotState } from './slot.js';
 
 /** Deletes messages that come before it in the channel's order. */
 export interface Deletion {
@@ -32,7 +31,7 @@ const COMPACT_AT = 64;
 
 export class Channel {
   readonly name: string;
-  readonly slot: SlotState;
+  readonly slot: ParentSlot;
   readonly limits: HistoryLimits;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #entries = NO_ENTRIES;
@@ -65,7 +64,7 @@ export class Channel {
   #isBeingTakenOver = false;
   #lastEntryAt: number;
 
-  constructor(name: string, slot: SlotState, limits: HistoryLimits, now: number) {
+  constructor(name: string, slot: ParentSlot, limits: HistoryLimits, now: number) {
     this.name = name;
     this.slot = slot;
     this.limits = limits;
@@ -179,7 +178,7 @@ export class Channel {
     return this.#removalReason;
   }
 
-  /** Entries other than the publishes in `SlotLog.pending` may wait for delivery, so `Delivery` must check the whole channel. */
+  /** Entries other than the uncommitted publishes of this process may wait for delivery, so `Delivery` must check the whole channel. */
   get isBehind(): boolean {
     return this.#isBehind;
   }

@@ -3,7 +3,7 @@
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Table } from '../table/table.js';
-import type { SlotLog } from './log.js';
+import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
 import { Peer } from './peer.js';
 import type { LivePeer } from './ports.js';
@@ -27,9 +27,9 @@ export class Copies {
   #refusesPublishes = false;
   #lastRequest = 0;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
-  readonly #extra = new Map<SlotState, Map<Peer, number>>();
+  readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
   /** Results of `targetsOf`. */
-  readonly #targets = new Map<SlotState, readonly Peer[]>();
+  readonly #targets = new Map<ParentSlot, readonly Peer[]>();
 
   constructor(options: ChannelsOptions, self: LivePeer) {
     this.#options = options;
@@ -179,7 +179,7 @@ export class Copies {
   }
 
   /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */
-  targetsOf(slot: SlotState): readonly Peer[] {
+  targetsOf(slot: ParentSlot): readonly Peer[] {
     const cached = this.#targets.get(slot);
     if (cached !== undefined) return cached;
     const { number } = slot;
@@ -194,7 +194,7 @@ export class Copies {
   }
 
   /** Gives a node a copy of the slot for a while, even if the table does not name it. */
-  addExtraCopy(slot: SlotState, peer: Peer, now: number): void {
+  addExtraCopy(slot: ParentSlot, peer: Peer, now: number): void {
     const extra = this.#extra.get(slot) ?? new Map<Peer, number>();
     if (!extra.has(peer) && extra.size >= LIMITS.extraCopiesMax) return;
     this.#extra.set(slot, extra.set(peer, now + this.#options.extraCopyMs));
@@ -248,7 +248,7 @@ export class Copies {
   }
 
   /** Gives a copy to one more node, because the other copies are late. Returns false if no other node can get one. */
-  addNextCopy(slot: SlotState, now: number): boolean {
+  addNextCopy(slot: ParentSlot, now: number): boolean {
     const targets = this.targetsOf(slot);
     if ((this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
     for (const id of this.#table!.orderOf(slot.number)) {

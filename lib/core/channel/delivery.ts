@@ -3,11 +3,13 @@
  * docs/design/channels.md), so one that is not committed yet holds up those after it. An entry that arrives late, as after a partition, is
  * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
  */
+
+import { Deque } from '../memory/deque.js';
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import type { Copies } from './copies.js';
-import type { SlotLog } from './log.js';
+import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
@@ -27,8 +29,10 @@ export class Delivery {
   #toRecheck = new Set<SlotLog>();
   /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
   #behind = new Set<Channel>();
-  /** Logs of this process with entries that are not committed yet. */
-  #uncommitted = new Set<SlotLog>();
+  /** Channels that stay behind until more of their slot is committed. */
+  readonly #heldUp = new Map<ParentSlot, Set<Channel>>();
+  /** Publishes that this process has appended and not committed yet, by log. */
+  #uncommitted = new Map<SlotLog, Deque<WaitingPublish>>();
   /** Publishes to answer once readers have their messages. Readers are served first, because answers take longest to write. */
   #toAnswer: WaitingPublish[] = [];
   /** Gap notices that readers get before the next message. */
@@ -79,10 +83,15 @@ export class Delivery {
   }
 
   onAppended(publish: WaitingPublish): void {
-    publish.log.pending!.push(publish);
-    this.#uncommitted.add(publish.log);
+    const pending = this.#uncommitted.get(publish.log) ?? new Deque();
+    if (pending.length === 0) this.#uncommitted.set(publish.log, pending);
+    pending.push(publish);
     this.#inFlight++;
     this.recheckCommit(publish.log);
+  }
+
+  hasUncommitted(log: SlotLog): boolean {
+    return this.#uncommitted.has(log);
   }
 
   /** A publisher has again sent a message that this node already holds, and may have delivered. */
@@ -110,8 +119,10 @@ export class Delivery {
   advance(now: number): void {
     for (const log of this.#toRecheck) {
       if (!log.slot.isServed || !log.commit(this.#copies.requiredHolders, this.#copies.self.id)) continue;
-      if (log.pending !== null) this.#deliverPending(log, now);
-      for (const channel of log.slot.channels) if (channel.isBehind) this.#behind.add(channel);
+      this.#deliverPending(log, now);
+      if (this.#heldUp.size === 0) continue;
+      for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
+      this.#heldUp.delete(log.slot);
     }
     // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
     if (this.#toRecheck.size > 0) this.#toRecheck = new Set();
@@ -126,7 +137,8 @@ export class Delivery {
 
   /** The usual case: what this process appended is delivered in the order in which it was appended. */
   #deliverPending(log: SlotLog, now: number): void {
-    const pending = log.pending!;
+    const pending = this.#uncommitted.get(log);
+    if (pending === undefined) return;
     for (let next = pending.peek(); next !== undefined && next.s <= log.committed; next = pending.peek()) {
       pending.shift();
       this.#committed++;
@@ -144,7 +156,7 @@ export class Delivery {
     }
     if (pending.length > 0) return;
     this.#uncommitted.delete(log);
-    if (this.#uncommitted.size === 0) this.#uncommitted = new Set();
+    if (this.#uncommitted.size === 0) this.#uncommitted = new Map();
   }
 
   /** Delivers everything that is committed and not held up, in the channel's order. */
@@ -166,7 +178,7 @@ export class Delivery {
       if (!isCommitted && stamp > channel.deliveredStamp) isHeldUp = true;
       if (!isCommitted || isHeldUp) {
         // publishes that wait for their commit do not count, because `#deliverPending` delivers them
-        isBehind ||= isCommitted || s < (log.pending?.peek()?.s ?? Number.POSITIVE_INFINITY);
+        isBehind ||= isCommitted || s < (this.#uncommitted.get(log)?.peek()?.s ?? Number.POSITIVE_INFINITY);
         continue;
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
@@ -179,6 +191,7 @@ export class Delivery {
       }
     }
     channel.setBehind(isBehind);
+    if (isBehind) this.#heldUp.set(channel.slot, (this.#heldUp.get(channel.slot) ?? new Set()).add(channel));
   }
 
   /**
@@ -257,20 +270,19 @@ export class Delivery {
 
   /** If entries are not committed in time, one more node gets a copy of them. */
   hedge(now: number): void {
-    for (const { slot, pending } of this.#uncommitted) {
-      const first = pending!.peek();
+    for (const [{ slot }, pending] of this.#uncommitted) {
+      const first = pending.peek();
       if (first === undefined || now - first.since < this.#store.options.hedgeMs) continue;
       if (!this.#copies.addNextCopy(slot, now)) continue;
       this.#hedges++;
-      this.#copies.replicateSlot(slot, now);
+      this.#copies.replicateSlot(this.#store.slot(slot.number), now);
     }
   }
 
   /** Answers `timeout` to publishes that have waited too long. Their messages may still be delivered. */
   expire(now: number): void {
     const oldest = now - this.#store.options.ackTimeoutMs;
-    for (const log of this.#uncommitted) {
-      const pending = log.pending!;
+    for (const pending of this.#uncommitted.values()) {
       for (let i = pending.first; i < pending.end && pending.at(i)!.since <= oldest; i++)
         this.#answer(pending.at(i)!, TIMED_OUT);
     }
@@ -282,7 +294,8 @@ export class Delivery {
    * so their publishers have to send them again to the new owner.
    */
   onSlotLost(slot: SlotState): void {
-    const pending = slot.own?.pending;
+    this.#heldUp.delete(slot);
+    const pending = slot.own === null ? undefined : this.#uncommitted.get(slot.own);
     for (let publish = pending?.shift(); publish !== undefined; publish = pending?.shift())
       this.#answer(publish, SLOT_MOVED);
     if (slot.own !== null) this.#uncommitted.delete(slot.own);

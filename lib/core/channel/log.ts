@@ -3,23 +3,35 @@
  * entries are numbered without holes, and the copies of two nodes never conflict. This node holds all entries up to `end`,
  * except for those that retention removed.
  */
-import type { LogId, NodeId } from '../../wire/ids.js';
+import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { Run } from '../../wire/push.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { InvariantBroken } from '../errors.js';
-import type { Deque } from '../memory/deque.js';
-import { type Peer, ReplicaProgress } from './peer.js';
-import type { SlotState } from './slot.js';
-import type { WaitingPublish } from './waiting-publish.js';
 
 /** A log keeps the addresses of at least this many recent entries until all copies have them. Channels know the others. */
 const RECENT_ENTRIES_MIN = 512;
 
 export type Writer = NonNullable<Run['writer']>;
 
+/** What logs and channels know of their slot (slot.ts). */
+export interface ParentSlot {
+  readonly number: Slot;
+  readonly isServed: boolean;
+}
+
+/** What a log knows of a node that holds a copy of it (peer.ts). */
+export interface Replica {
+  readonly generation: Generation;
+  readonly resetCount: number;
+  readonly isUp: boolean;
+  readonly seemsAlive: boolean;
+}
+
 export class SlotLog {
   readonly id: LogId;
-  readonly slot: SlotState;
+  readonly slot: ParentSlot;
+  /** This process writes the log. */
+  readonly isOwn: boolean;
   /** The process that writes the log. Null if this node knows only that retention on another node removed entries of it. */
   #writer: Writer | null;
   #end = 0;
@@ -33,20 +45,13 @@ export class SlotLog {
   #recent: number[] = [];
   #recentFrom = 1;
   #progress: ReplicaProgress[] = [];
-  /** Publishes that this process appended and has not committed yet. Null if another process writes the log. */
-  readonly pending: Deque<WaitingPublish> | null;
 
-  constructor(id: LogId, slot: SlotState, writer: Writer | null, now: number, pending: SlotLog['pending']) {
+  constructor(id: LogId, slot: ParentSlot, writer: Writer | null, now: number, isOwn: boolean) {
     this.id = id;
     this.slot = slot;
     this.#writer = writer;
     this.#emptySince = now;
-    this.pending = pending;
-  }
-
-  /** This process writes the log. */
-  get isOwn(): boolean {
-    return this.pending !== null;
+    this.isOwn = isOwn;
   }
 
   get writer(): Writer | null {
@@ -144,14 +149,14 @@ export class SlotLog {
 
   // replication
 
-  progressOf(peer: Peer): ReplicaProgress {
+  progressOf(peer: Replica): ReplicaProgress {
     for (let i = 0; i < this.#progress.length; i++) if (this.#progress[i]!.peer === peer) return this.#progress[i]!;
     const progress = new ReplicaProgress(this, peer);
     this.#progress.push(progress);
     return progress;
   }
 
-  removePeers(gone: ReadonlySet<Peer>): void {
+  removePeers(gone: ReadonlySet<Replica>): void {
     this.#progress = this.#progress.filter(({ peer }) => !gone.has(peer));
   }
 
@@ -178,5 +183,96 @@ export class SlotLog {
     let highest = 0;
     for (const { match } of this.#progress) if (match > highest && this.copiesOf(match) >= required) highest = match;
     return Math.min(this.#end, highest);
+  }
+}
+
+/** How much of a log one peer holds, like `Progress` in etcd's Raft. match < next, and match ≤ the log's end on the peer. */
+export class ReplicaProgress {
+  readonly log: SlotLog;
+  readonly peer: Replica;
+  #generation: Generation;
+  #resetCount: number;
+  #match = 0;
+  #next = 1;
+  #isMatchKnown: boolean;
+  #knowsWriter = false;
+  #keptUpTo = 0;
+
+  constructor(log: SlotLog, peer: Replica) {
+    this.log = log;
+    this.peer = peer;
+    this.#generation = peer.generation;
+    this.#resetCount = peer.resetCount;
+    this.#isMatchKnown = log.end === 0;
+  }
+
+  /** The peer's current process has confirmed the log up to here. */
+  get match(): number {
+    return this.#generation === this.peer.generation ? this.#match : 0;
+  }
+
+  /** The next entry to send. */
+  get next(): number {
+    this.#refresh();
+    return this.#next;
+  }
+
+  /** True once the peer has said how much of the log it holds, or if the log was empty when its replication to the peer began. */
+  get isMatchKnown(): boolean {
+    this.#refresh();
+    return this.#isMatchKnown;
+  }
+
+  /** The peer knows the log's writer from an earlier push on this link. */
+  get knowsWriter(): boolean {
+    this.#refresh();
+    return this.#knowsWriter;
+  }
+
+  /** The number of the last kept entry of the slot (key-store.ts) that was sent on this link. */
+  get keptUpTo(): number {
+    this.#refresh();
+    return this.#keptUpTo;
+  }
+
+  onKeptSent(number: number): void {
+    this.#keptUpTo = number;
+  }
+
+  onSentUpTo(s: number): void {
+    this.#next = s + 1;
+    this.#knowsWriter = true;
+  }
+
+  onConfirmed(s: number): void {
+    this.#refresh();
+    this.#isMatchKnown = true;
+    if (s > this.#match) this.#match = s;
+    if (this.#next <= this.#match) this.#next = this.#match + 1;
+  }
+
+  /** The peer holds the log up to `s` and has refused what follows, which must be sent again. */
+  resetTo(s: number): void {
+    this.#refresh();
+    this.#isMatchKnown = true;
+    this.#knowsWriter = false;
+    this.#keptUpTo = 0;
+    this.#match = s;
+    this.#next = s + 1;
+  }
+
+  /** Resets what is uncertain after a new process or a new link of the peer. */
+  #refresh(): void {
+    const { peer } = this;
+    if (this.#generation !== peer.generation) {
+      this.#generation = peer.generation;
+      this.#match = 0;
+      this.#isMatchKnown = false;
+    }
+    if (this.#resetCount === peer.resetCount) return;
+    this.#resetCount = peer.resetCount;
+    this.#next = this.#match + 1;
+    this.#knowsWriter = false;
+    this.#keptUpTo = 0;
   }
 }

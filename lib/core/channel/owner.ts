@@ -8,7 +8,6 @@ import { LIMITS } from '../../wire/limits.js';
 import { newLogName } from '../../wire/log-name.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
-import { Deque } from '../memory/deque.js';
 import type { Random } from '../random.js';
 import {
   type AppendResult,
@@ -140,8 +139,8 @@ export class Owner {
   }
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
-    const { slot } = channel;
-    const log = slot.own !== null && mayAppend(slot.own) ? slot.own : this.#beginLog(slot, now);
+    const slot = this.#store.slot(channel.slot.number);
+    const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
     const stamp = this.#store.append(log, channel, request.entry.bytes, now, request.firstTriedAt);
     const address = log.recentAddress(log.end)!;
     this.#journal?.onAppended(address);
@@ -160,6 +159,11 @@ export class Owner {
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
 
+  /** Whether this process may continue its log. If another owner began a newer one, this one ends once all is committed. */
+  #mayAppend(slot: SlotState, own: SlotLog): boolean {
+    return own.end < S_MAX && (!slot.isOwnOutdated || this.#delivery.hasUncommitted(own));
+  }
+
   /** Begins a log to which only this process appends (R1). Its name is partly random, so nodes need not agree on it. */
   #beginLog(slot: SlotState, now: number): SlotLog {
     const { id, generation } = this.#copies.self;
@@ -167,7 +171,7 @@ export class Owner {
     let name: LogId;
     do name = newLogName(time, this.#ports.random.name(4));
     while (slot.findLog(name) !== undefined);
-    const log = this.#store.addLog(name, slot, { node: id, generation }, now, new Deque());
+    const log = this.#store.addLog(name, slot, { node: id, generation }, now, true);
     this.#journal?.onLogBegun(log);
     return log;
   }
@@ -194,9 +198,4 @@ export class Owner {
       this.#delivery.onDuplicate({ request, channel, log, s, stamp, bytes, since: now, isAnswered: false });
     }
   }
-}
-
-/** Whether this process may continue the log. If another owner began a newer one, this one ends once all is committed. */
-function mayAppend({ end, slot, pending }: SlotLog): boolean {
-  return end < S_MAX && !(slot.isOwnOutdated && pending!.length === 0);
 }

@@ -6,7 +6,7 @@ import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
 import { Deque } from '../memory/deque.js';
-import type { SlotLog } from './log.js';
+import type { Replica, ReplicaProgress, SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
@@ -26,7 +26,7 @@ export interface Batch {
   readonly delegated: readonly WaitingPublish[];
 }
 
-export class Peer {
+export class Peer implements Replica {
   readonly id: NodeId;
   #generation: Generation = 0;
   #isUp = false;
@@ -233,96 +233,5 @@ export class Peer {
     this.#bytesInFlight = 0;
     this.#backlog.clear();
     this.#backlogInFlight = 0;
-  }
-}
-
-/** How much of a log one peer holds, like `Progress` in etcd's Raft. match < next, and match ≤ the log's end on the peer. */
-export class ReplicaProgress {
-  readonly log: SlotLog;
-  readonly peer: Peer;
-  #generation: Generation;
-  #resetCount: number;
-  #match = 0;
-  #next = 1;
-  #isMatchKnown: boolean;
-  #knowsWriter = false;
-  #keptUpTo = 0;
-
-  constructor(log: SlotLog, peer: Peer) {
-    this.log = log;
-    this.peer = peer;
-    this.#generation = peer.generation;
-    this.#resetCount = peer.resetCount;
-    this.#isMatchKnown = log.end === 0;
-  }
-
-  /** The peer's current process has confirmed the log up to here. */
-  get match(): number {
-    return this.#generation === this.peer.generation ? this.#match : 0;
-  }
-
-  /** The next entry to send. */
-  get next(): number {
-    this.#refresh();
-    return this.#next;
-  }
-
-  /** True once the peer has said how much of the log it holds, or if the log was empty when its replication to the peer began. */
-  get isMatchKnown(): boolean {
-    this.#refresh();
-    return this.#isMatchKnown;
-  }
-
-  /** The peer knows the log's writer from an earlier push on this link. */
-  get knowsWriter(): boolean {
-    this.#refresh();
-    return this.#knowsWriter;
-  }
-
-  /** The number of the last kept entry of the slot (key-store.ts) that was sent on this link. */
-  get keptUpTo(): number {
-    this.#refresh();
-    return this.#keptUpTo;
-  }
-
-  onKeptSent(number: number): void {
-    this.#keptUpTo = number;
-  }
-
-  onSentUpTo(s: number): void {
-    this.#next = s + 1;
-    this.#knowsWriter = true;
-  }
-
-  onConfirmed(s: number): void {
-    this.#refresh();
-    this.#isMatchKnown = true;
-    if (s > this.#match) this.#match = s;
-    if (this.#next <= this.#match) this.#next = this.#match + 1;
-  }
-
-  /** The peer holds the log up to `s` and has refused what follows, which must be sent again. */
-  resetTo(s: number): void {
-    this.#refresh();
-    this.#isMatchKnown = true;
-    this.#knowsWriter = false;
-    this.#keptUpTo = 0;
-    this.#match = s;
-    this.#next = s + 1;
-  }
-
-  /** Resets what is uncertain after a new process or a new link of the peer. */
-  #refresh(): void {
-    const { peer } = this;
-    if (this.#generation !== peer.generation) {
-      this.#generation = peer.generation;
-      this.#match = 0;
-      this.#isMatchKnown = false;
-    }
-    if (this.#resetCount === peer.resetCount) return;
-    this.#resetCount = peer.resetCount;
-    this.#next = this.#match + 1;
-    this.#knowsWriter = false;
-    this.#keptUpTo = 0;
   }
 }

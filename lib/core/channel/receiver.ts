@@ -206,7 +206,7 @@ export class Receiver {
       log.progressOf(peer).onConfirmed(Math.max(0, heldUpTo));
       this.#delivery.recheckCommit(log);
       // other logs of the slot may have waited for this answer
-      this.#copies.replicateSlot(log.slot, now);
+      this.#copies.replicateSlot(this.#store.slot(slot), now);
     }
   }
 

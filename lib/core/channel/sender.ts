@@ -7,8 +7,8 @@
 import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
-import type { SlotLog } from './log.js';
-import type { Peer, ReplicaProgress } from './peer.js';
+import type { ReplicaProgress, SlotLog } from './log.js';
+import type { Peer } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
@@ -64,10 +64,11 @@ export class Sender {
     const lastEntries = new Map<ReplicaProgress, number>();
     for (const progress of peer.takeQueuedLogs()) {
       const { log } = progress;
-      if (progress.next > log.end || this.#addRecent(progress, bytesMax, lastEntries)) continue;
+      const slot = this.#store.slot(log.slot.number);
+      if (progress.next > log.end || this.#addRecent(slot, progress, bytesMax, lastEntries)) continue;
       if (this.#pieces.length >= bytesMax) peer.queueLog(progress, now);
-      else if (!this.#isAwaited(log, peer)) peer.queueBacklog(log.slot);
-      else if (!this.#addSlot(peer, log.slot, bytesMax, lastEntries)) peer.queueLog(progress, now);
+      else if (!this.#isAwaited(log, peer)) peer.queueBacklog(slot);
+      else if (!this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.queueLog(progress, now);
     }
     const awaitedBytes = this.#pieces.length;
     if (peer.backlogAt <= now) this.#addBacklog(peer, lastEntries, now);
@@ -88,10 +89,10 @@ export class Sender {
   }
 
   /** Whether publishers or readers may wait until the peer has the log: it owns the slot, or a commit may need it. */
-  #isAwaited({ slot, pending }: SlotLog, peer: Peer): boolean {
+  #isAwaited({ slot, isOwn, committed, end }: SlotLog, peer: Peer): boolean {
     const { table, requiredHolders } = this.#copies;
     if (table?.ownerOf(slot.number) === peer.id) return true;
-    if (pending === null || pending.length === 0) return false;
+    if (!isOwn || !slot.isServed || committed >= end) return false;
     return !this.#isJoining(peer) || table!.holdersOf(slot.number).length < requiredHolders;
   }
 
@@ -111,12 +112,16 @@ export class Sender {
   }
 
   /** The usual case: adds recent entries that directly follow what the peer has. Returns false if the peer may lack more. */
-  #addRecent(progress: ReplicaProgress, bytesMax: number, lastEntries: Map<ReplicaProgress, number>): boolean {
+  #addRecent(
+    slot: SlotState,
+    progress: ReplicaProgress,
+    bytesMax: number,
+    lastEntries: Map<ReplicaProgress, number>,
+  ): boolean {
     const { log, next } = progress;
     const { entries } = this.#store;
     // if the peer lacks entries of other logs too, all of them must be sent in the order of their stamps (times)
-    if (!progress.knowsWriter || (log.slot.logs.length > 1 && log.slot.logsToSend(progress.peer).length > 1))
-      return false;
+    if (!progress.knowsWriter || (slot.logs.length > 1 && slot.logsToSend(progress.peer).length > 1)) return false;
     let s = next;
     for (; s <= log.end && this.#pieces.length < bytesMax; s++) {
       const address = log.recentAddress(s);

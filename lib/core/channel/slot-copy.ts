@@ -6,7 +6,8 @@
 import type { NodeId } from '../../wire/ids.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Channel } from './channel.js';
-import { Peer, type ReplicaProgress } from './peer.js';
+import type { ReplicaProgress } from './log.js';
+import { Peer } from './peer.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 

@@ -2,10 +2,9 @@
 import type { LogId, Slot } from '../../wire/ids.js';
 import { isNewerLog } from '../../wire/log-name.js';
 import type { Channel } from './channel.js';
-import type { SlotLog } from './log.js';
-import type { Peer, ReplicaProgress } from './peer.js';
+import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
 
-export class SlotState {
+export class SlotState implements ParentSlot {
   readonly number: Slot;
   readonly #isServed: (slot: Slot) => boolean;
   #lastStamp = 0;
@@ -66,7 +65,7 @@ export class SlotState {
   }
 
   /** The peer's progress in each log of which it lacks entries. No entries are held of a log whose writer is unknown. */
-  logsToSend(peer: Peer): ReplicaProgress[] {
+  logsToSend(peer: Replica): ReplicaProgress[] {
     const withEntries = this.#logs.filter(({ writer }) => writer !== null).map((log) => log.progressOf(peer));
     return withEntries.filter(({ next, log }) => next <= log.end);
   }

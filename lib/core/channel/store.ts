@@ -134,8 +134,11 @@ export class ChannelStore {
 
   /** The state of the slot, which is created if there is none. */
   slot(number: Slot): SlotState {
-    const slot = this.#slots.get(number) ?? new SlotState(number, this.#ports.isServed);
-    this.#slots.set(number, slot);
+    let slot = this.#slots.get(number);
+    if (slot === undefined) {
+      slot = new SlotState(number, this.#ports.isServed);
+      this.#slots.set(number, slot);
+    }
     return slot;
   }
 
@@ -150,9 +153,8 @@ export class ChannelStore {
     return channel;
   }
 
-  /** `pending`: only for a log of this process. */
-  addLog(id: LogId, slot: SlotState, writer: Writer | null, now: number, pending: SlotLog['pending'] = null): SlotLog {
-    const log = new SlotLog(id, slot, writer, now, pending);
+  addLog(id: LogId, slot: SlotState, writer: Writer | null, now: number, isOwn = false): SlotLog {
+    const log = new SlotLog(id, slot, writer, now, isOwn);
     // if this node has forgotten the log, the entries that it removed must not come back
     const forgotten = this.forgottenEnd(slot.number, id) ?? 0;
     log.skipTo(forgotten);
@@ -169,7 +171,7 @@ export class ChannelStore {
 
   /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
   append(log: SlotLog, channel: Channel, unplaced: Buffer, now: number, askedAt = now): number {
-    const { slot } = log;
+    const slot = this.slot(log.slot.number);
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
     const part = channel.partOf(log);
     const s = log.end + 1;
@@ -187,7 +189,7 @@ export class ChannelStore {
 
   /** Adds an entry from a peer or the journal. Returns null if it comes too late: retention removed all up to its stamp. */
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
-    const channel = this.#channelOf(log.slot, entry, now);
+    const channel = this.#channelOf(this.slot(log.slot.number), entry, now);
     const part = channel.partOf(log);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
@@ -208,7 +210,7 @@ export class ChannelStore {
     if (entry.tagged?.key === undefined) return;
     const channel = this.#channelOf(this.slot(entry.slot), entry, now);
     // or the next value could get a lower version than this one
-    channel.slot.raiseStamp(entry.stamp);
+    this.slot(entry.slot).raiseStamp(entry.stamp);
     this.#addedBytes += entry.length;
     const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
     if (this.keys.onOlder(entry, isDeleted, now) && channel.slot.isServed) this.#ports.onGap(channel, now);
@@ -233,11 +235,10 @@ export class ChannelStore {
   #index(channel: Channel, part: ChannelPart, address: number, entry: EntryReader, now: number, askedAt: number): void {
     const { log } = part;
     const { s, stamp, length } = entry;
-    const { slot } = channel;
     log.append(s, stamp, address);
     const known = this.deduplicator.add(channel, entry, now);
     channel.insert(address, part, this.entries.at(address), this.entries, now);
-    slot.raiseStamp(stamp);
+    this.slot(entry.slot).raiseStamp(stamp);
     this.#count++;
     if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
@@ -348,7 +349,7 @@ export class ChannelStore {
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     this.deduplicator.expireProducers(channel, Number.POSITIVE_INFINITY);
     this.#channels.delete(channel.name);
-    channel.slot.removeChannel(channel);
+    this.slot(channel.slot.number).removeChannel(channel);
     this.#overLimit.delete(channel);
   }
 
@@ -375,7 +376,7 @@ export class ChannelStore {
   }
 
   forgetLog(log: SlotLog): void {
-    log.slot.removeLog(log);
+    this.slot(log.slot.number).removeLog(log);
     this.#forgotten.set(`${log.slot.number} ${log.id}`, log.end);
     if (this.#forgotten.size > LIMITS.forgottenLogsMax) this.#forgotten.delete(this.#forgotten.keys().next().value!);
   }

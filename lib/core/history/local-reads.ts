@@ -299,7 +299,7 @@ export class LocalReads {
 
   /** The index of the first entry that this process appended in the last `waitedMs`. Other logs have other nodes' times. */
   #indexSince(channel: Channel, waitedMs: number, now: number): number {
-    const { own, lastStamp } = channel.slot;
+    const { own, lastStamp } = this.#store.slot(channel.slot.number);
     const time = this.#clock.at(now);
     let index = channel.length;
     if (own === null || waitedMs === 0 || lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS) return index;

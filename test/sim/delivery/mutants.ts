@@ -272,7 +272,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'entries that a node confirmed before its restart still count as copies',
     edit: {
-      file: 'core/channel/peer',
+      file: 'core/channel/log',
       find: 'return this.#generation === this.peer.generation ? this.#match : 0;',
       replace: 'return this.#match;',
     },
