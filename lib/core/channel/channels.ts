@@ -241,6 +241,7 @@ export class Channels {
     }
     if (now >= this.#retentionAt) {
       this.#retentionAt = now + RETENTION_INTERVAL_MS;
+      if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
       this.#retention.sweep(now, RETENTION_INTERVAL_MS, SWEEP_AT_ONCE_COST);
       this.#eviction.tick(now);
       this.store.tick(now);

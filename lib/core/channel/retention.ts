@@ -31,6 +31,7 @@ export class Retention {
   /** How many more channels the sweep has to check, and the time for which it checks them. */
   #channelsDue = 0;
   #now = 0;
+  #keepsProducersUntil = 0;
 
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
@@ -55,6 +56,11 @@ export class Retention {
     this.#now = now;
     this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.channelCount * sinceLastMs) / CHECK_ALL_MS);
     this.#sweep(budget);
+  }
+
+  /** Publishers cannot finish their messages while too few nodes are up, so they get their full time afterwards. */
+  onRefusingPublishes(now: number): void {
+    this.#keepsProducersUntil = now + this.#store.options.publisherTtlMs;
   }
 
   *#checkChannels(): Generator<number, void> {
@@ -86,7 +92,7 @@ export class Retention {
   #forgetIfIdle(channel: Channel, now: number): void {
     const store = this.#store;
     const { publisherTtlMs, emptyChannelTtlMs, historyBytesPerNode } = store.options;
-    store.deduplicator.expireProducers(channel, now - publisherTtlMs);
+    if (now >= this.#keepsProducersUntil) store.deduplicator.expireProducers(channel, now - publisherTtlMs);
     if (channel.length > 0 || channel.producers.size > 0) return;
     const idleMs = now - channel.lastEntryAt;
     if (idleMs >= emptyChannelTtlMs) store.forgetChannel(channel);
