@@ -3,6 +3,8 @@
  * end of each turn of the event loop. It is pure, so production, tests and the simulator run the same class: every call passes
  * `now`, a monotonic time in ms, and its effects are synchronous calls of `NodePorts`, which must not call back into the core.
  */
+
+import { newEntry } from '../wire/entry-bytes.js';
 import { HalodError, MalformedFrame } from '../wire/errors.js';
 import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { Generation, NodeId } from '../wire/ids.js';
@@ -290,6 +292,14 @@ export class Core {
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
     if (isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS) return request.done(STARTING);
     this.#parts.publishRouter.publish(request, now);
+    this.#requestFlush();
+  }
+
+  /** Like `publish` with a key, but answers `moved` if this node is not the owner. So a former owner cannot overwrite a value. */
+  setKeyAsOwner(request: AppendRequest, now: number): void {
+    if (this.#isStopped) return request.done(refusal('draining'));
+    if (this.#parts.network.hasOldPeer) return request.done(refusal('not-upgraded'));
+    this.channels.append({ ...request, entry: newEntry(request) }, now);
     this.#requestFlush();
   }
 

@@ -7,8 +7,10 @@ import { CHANNELS_DEFAULTS, type ChannelRule, type ChannelsOptions } from '../co
 import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
 import type { CoreOptions } from '../core/parts.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
+import { SOURCE_PREFIX } from '../core/session/grants.js';
 import { TABLE_VERSION } from '../core/table/table.js';
 import { WIRE_VERSIONS, WIRE_WITH_KEYS } from '../wire/handshake.js';
+import { LIMITS } from '../wire/limits.js';
 import type { Identity } from './identity.js';
 import { connectionLimits, descriptorLimit } from './limits/descriptors.js';
 import type { LocalNode } from './links/handshake.js';
@@ -17,9 +19,17 @@ import { VERSION } from './version.js';
 
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
 const CLIENTS_SHARE = 0.8;
+/** Sources keep their positions as keys. They need no history, and the app's limits must not apply to them. */
+const SOURCE_CHANNELS = {
+  pattern: `${SOURCE_PREFIX}*`,
+  history: { messages: 1, bytes: LIMITS.dataBytesMax, ageMs: 60_000 },
+  hasPresence: false,
+  keys: LIMITS.keysMax,
+};
 
 /** `sharesPort`: other processes may listen at `url` too. */
 export function coreOptions(options: NodeOptions, identity: Identity, url: string, sharesPort = false): CoreOptions {
+  const ofSources = options.sources.length > 0 ? [SOURCE_CHANNELS] : [];
   return {
     membership: {
       cluster: options.cluster,
@@ -42,8 +52,8 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       acks: options.acks,
       whenShort: options.whenShort,
       history: { messages: options.history, bytes: options.historyBytes, ageMs: options.historyAgeMs },
-      rules: channelRules(options),
-      keyLimits: keyLimits(options),
+      rules: [...ofSources, ...channelRules(options)],
+      keyLimits: [...ofSources, ...keyLimits(options)],
       historyBytesPerNode: options.historyMemory,
     },
     relay: options.relay,

@@ -7,12 +7,10 @@
 
 import { SOURCE_PREFIX } from '../../core/session/grants.js';
 import type { AppendResult } from '../../core/types.js';
-import { historyPlace } from '../../wire/after.js';
 import type { Data } from '../../wire/client.js';
-import { newEntry } from '../../wire/entry-bytes.js';
 import { HalodError } from '../../wire/errors.js';
 import { ID_BYTES } from '../app/publish.js';
-import { readHistory } from '../core-queries.js';
+import { readState } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceMessage } from './message.js';
 import type { SourceStatus } from './status.js';
@@ -134,20 +132,17 @@ export class Checkpoints {
 function writeKey(context: NodeContext, channel: string, key: string, data: Data): Promise<string> {
   return new Promise((resolve, reject) => {
     const now = context.now();
-    const explicitId = `${key} ${context.random.name(ID_BYTES)}`;
-    const entry = newEntry({ channel, user: '', explicitId, publisher: '', seq: 0, data });
+    const message = { channel, key, data, user: '', explicitId: context.random.name(ID_BYTES), publisher: '', seq: 0 };
     const done = (result: AppendResult): void => {
       if (result.ok) resolve(result.position);
       else reject(result.code === 'moved' ? new Replaced() : new HalodError(result.code, result.message));
     };
-    // not through the router, which would pass the write on to the next owner
-    context.core.channels.append({ entry, firstTriedAt: now, done }, now);
+    context.core.setKeyAsOwner({ ...message, firstTriedAt: now, done }, now);
     context.requestFlush();
   });
 }
 
 async function readKeys(context: NodeContext, channel: string): Promise<Map<string, Data>> {
-  const { entries } = await readHistory(context, channel, historyPlace({}), 1_000);
-  const newest = new Map(entries.map(({ id, data }) => [id.split(' ')[0]!, data]));
-  return new Map([...newest].filter(([, data]) => data !== 'null'));
+  const { entries } = await readState(context, channel);
+  return new Map(entries.map(({ key, data }) => [key!, data]));
 }

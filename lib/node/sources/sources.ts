@@ -95,18 +95,22 @@ class Supervisor {
     const node = this.#ownerId;
     const unknown = { name, node, state: 'starting', lag: null, error: null, skipped: 0, losses: 0 } as const;
     try {
-      const status = this.localStatus ?? (await readStatus(this.#context, name));
-      return status?.node === node ? status : { ...unknown, ...status, node, state: 'starting', lag: null };
+      const { localStatus } = this;
+      if (localStatus !== undefined) return localStatus;
+      const stored = await readStatus(this.#context, name);
+      // a former owner may have stored it, or an earlier process of this node
+      const isCurrent = stored?.node === node && node !== this.#context.core.id;
+      return isCurrent ? stored : { ...unknown, ...stored, node, state: 'starting', lag: null };
     } catch (error) {
       return { ...unknown, state: 'waiting', error: this.#listener.describe(error) };
     }
   }
 
   check(): void {
-    const { state, id } = this.#context.core;
-    const isOwner = (state === 'serving' || state === 'draining') && this.#ownerId === id;
-    if (!isOwner) this.stop();
-    else if (this.#run === null || (this.#run.isStopped && this.#context.now() >= this.#restartAt)) this.#start();
+    const { state, id, channels } = this.#context.core;
+    if ((state !== 'serving' && state !== 'draining') || this.#ownerId !== id) return this.stop();
+    const isDue = this.#run === null || (this.#run.isStopped && this.#context.now() >= this.#restartAt);
+    if (isDue && channels.isReadable(channelOfSource(this.#source.name))) this.#start();
   }
 
   stop(): void {
