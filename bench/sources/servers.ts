@@ -79,10 +79,11 @@ export function startPostgres(): Promise<Server> {
   });
 }
 
-export function startRedis(): Promise<Server> {
+/** `alsoAt`: an address at which nodes in network namespaces reach it. */
+export function startRedis(alsoAt: readonly string[] = []): Promise<Server> {
   return Server.start((port, directory) => [
     join(INSTALLED, 'debian/usr/bin/redis-server'),
-    ...['--bind', HOST, '--port', String(port), '--requirepass', PASSWORD],
+    ...['--bind', HOST, ...alsoAt, '--port', String(port), '--requirepass', PASSWORD],
     ...['--dir', directory, '--save', '', '--appendonly', 'yes', '--appendfsync', 'no'],
   ]);
 }
