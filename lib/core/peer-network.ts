@@ -174,8 +174,7 @@ export class PeerNetwork {
   }
 
   #outboxOf(peer: NodeId): PeerOutbox {
-    if (!this.#outboxes.has(peer)) this.#outboxes.set(peer, new PeerOutbox());
-    return this.#outboxes.get(peer)!;
+    return this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox()).get(peer)!;
   }
 
   #sendTime(peer: NodeId, now: number): void {

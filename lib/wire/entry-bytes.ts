@@ -93,8 +93,12 @@ export function roomFor(unplaced: Buffer): number {
 
 /** Copies an entry whose place is empty to `start`, and gives it this place. Returns where it ends. */
 export function placeEntry(buffer: Buffer, start: number, unplaced: Buffer, place: EntryPlace): number {
-  const bodyAt = writePlace(buffer, start, place);
-  const end = bodyAt + unplaced.copy(buffer, bodyAt, PLACE_BYTES);
+  // copying a whole buffer is faster than copying a part, so the empty place comes along and is overwritten
+  let at = start;
+  for (let back = backOf(place); back >= 0x80; back >>>= 7) at++;
+  buffer.set(unplaced, at);
+  const end = at + unplaced.length;
+  writePlace(buffer, start, place);
   writeHead(buffer, start, end, readUint32(unplaced, 0) & 4095, place);
   return end;
 }
@@ -106,14 +110,19 @@ export function withTime(entry: Entry, time: number): Entry {
 }
 
 /** Returns where the body starts. */
-function writePlace(buffer: Buffer, start: number, { stamp, s, previous, slot, log }: EntryPlace): number {
+function writePlace(buffer: Buffer, start: number, place: EntryPlace): number {
+  const { stamp, s, slot, log } = place;
   writeStamp(buffer, start + STAMP_AT, stamp);
   writeUint32(buffer, start + S_AT, s);
-  let at = writeVarint(buffer, start + BACK_AT, previous === 0 ? 0 : s - previous);
+  let at = writeVarint(buffer, start + BACK_AT, backOf(place));
   buffer[at++] = slot & 0xff;
   buffer[at++] = slot >> 8;
   for (let i = 0; i < 8; i++) buffer[at++] = log.charCodeAt(i);
   return at;
+}
+
+function backOf({ s, previous }: EntryPlace): number {
+  return previous === 0 ? 0 : s - previous;
 }
 
 function writeHead(buffer: Buffer, start: number, end: number, flags: number, { isFirst }: EntryPlace): void {
@@ -290,6 +299,7 @@ export class EntryReader {
 
   /** A view of the entry, which a deletion may still erase. */
   get bytes(): Buffer {
+    if (this.length === this.#buffer.length) return this.#buffer;
     return this.#buffer.subarray(this.#start, this.#start + this.length);
   }
 

@@ -20,6 +20,9 @@ export type TaggedFields = {
 
 /** Only the tagged fields that the message has; null if it has none, like most. A flag that is false counts as absent. */
 export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
+  // name every field here too: the loop below is too slow to run for each message at each step
+  const { key, replaces, ifAbsent, edited, version } = message;
+  if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version) === undefined) return null;
   let fields: Record<string, unknown> | null = null;
   for (const { name } of TAGGED_FIELDS) {
     const value: unknown = message[name];

@@ -11,6 +11,7 @@ import {
 } from '../../lib/wire/entry-bytes.js';
 import { lengthAt } from '../../lib/wire/entry-head.js';
 import type { LogId } from '../../lib/wire/ids.js';
+import { TAGGED_FIELDS } from '../../lib/wire/tagged-fields.js';
 
 const anyName = fc
   .string({ minLength: 1, maxLength: 60, unit: 'grapheme' })
@@ -140,4 +141,20 @@ test('an entry for readers must be of their channel, and of a log whose name nee
   t.like(readDelivered(bytesOf(MESSAGE, PLACE), 'room', ''), { id: 'x', s: 1_000 });
   t.throws(() => readDelivered(bytesOf(MESSAGE, PLACE), 'other', ''), { message: /^malformed/ });
   t.throws(() => readDelivered(bytesOf(MESSAGE, { ...PLACE, log: 'a"b"c"d"' as LogId }), 'room', ''));
+});
+
+test('each tagged field is carried by itself', (t) => {
+  for (const { name, parse } of TAGGED_FIELDS) {
+    const field = { [name]: parse('1') };
+    t.like(readForwarded(bytesOf({ ...MESSAGE, ...field })), field);
+  }
+});
+
+test('an entry is the same whether it gets its place at once or later, however far back the previous one is', (t) => {
+  const unplaced = bytesOf(MESSAGE);
+  for (const back of [1, 127, 128, 2 ** 14, 2 ** 21, 2 ** 28 - 1, 2 ** 28, 2 ** 32 - 2]) {
+    const place = { ...NO_PLACE, s: back + 1, previous: 1 };
+    const buffer = Buffer.alloc(roomFor(unplaced));
+    t.deepEqual(buffer.subarray(0, placeEntry(buffer, 0, unplaced, place)), bytesOf(MESSAGE, place));
+  }
 });

@@ -33,7 +33,7 @@ export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, n
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);
       const done = (result: AppendResult): void => batch.set(i, outcomeOf(result, item.channel));
-      ports.publish(requestOf(item, user, ports.newId(), now, done), now);
+      ports.publish(requestOf(item, user, ports, now, done), now);
     } catch (error) {
       batch.set(i, { error: ports.refusalOf(error).toBody() });
     }
@@ -61,13 +61,13 @@ class Batch {
 function requestOf(
   item: PublishItem,
   user: string,
-  newId: string,
+  ports: BatchPorts,
   now: number,
   done: AppendRequest['done'],
 ): AppendRequest {
   const { channel, data, kind, publisher = '', seq = 0, ageMs = 0 } = item;
   // a numbered message without an id gets `<publisher>.<seq>`
-  const explicitId = item.id ?? (seq > 0 ? '' : newId);
+  const explicitId = item.id ?? (seq > 0 ? '' : ports.newId());
   const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
   return Object.assign(request, taggedFieldsOf(item));
 }
