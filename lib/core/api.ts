@@ -1,27 +1,15 @@
 /** The types that the node core (node.ts) shares with its drivers: transports, HTTP and links. */
-import type { ClientMessage, GapReason } from '../wire/client.js';
-import type { ErrorBody, HalodError } from '../wire/errors.js';
+import type { GapReason } from '../wire/client.js';
+import type { ErrorBody } from '../wire/errors.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import type { Position } from '../wire/position.js';
-import type { ClientAccess } from './access/revocations.js';
 import type { JournalPort } from './channel/ports.js';
 import type { ClusterEvent } from './events.js';
 import type { SavedMembership } from './membership/memory.js';
 import type { MemberState } from './membership/types.js';
 import type { Random } from './random.js';
 import type { WantedNodes } from './scaling/cluster-load.js';
-import type { Grants } from './session/types.js';
 import type { Entry } from './types.js';
-
-/** One client's state on this node. The transport calls `onMessage` for each message and `onClosed` once at the end. */
-export interface SessionHandle extends ClientAccess {
-  /** Sets new permissions, from a new token or new decisions of the app. Ends subscriptions that they do not allow. */
-  regrant(grants: Grants): void;
-  /** Answers a message with an error. */
-  refuse(message: ClientMessage, error: HalodError): void;
-  onMessage(message: ClientMessage, now: number): void;
-  onClosed(now: number): void;
-}
 
 export interface QueryOptions {
   /** Called before each step. If it returns false, because the reader has used up its quota or left, the answer is `too-many`. */

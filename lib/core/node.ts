@@ -15,7 +15,7 @@ import { ROUTING_FROM } from '../wire/routing.js';
 import type { Permissions } from './access/permissions.js';
 import type { RevocationRequest } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
-import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback, SessionHandle } from './api.js';
+import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback } from './api.js';
 import type { Channels } from './channel/channels.js';
 import type { Restored } from './channel/ports.js';
 import type { Home } from './directory.js';
@@ -27,7 +27,9 @@ import { countMachines, type DialFailure, isLive } from './membership/types.js';
 import { type CoreOptions, Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import type { Placement } from './placement.js';
-import type { EventFeed, PresenceResult } from './presence/types.js';
+import type { EventQueue } from './presence/event-queue.js';
+import type { PresenceResult } from './presence/types.js';
+import type { Session } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
 import type { Slices } from './slices.js';
@@ -276,7 +278,7 @@ export class Core {
 
   // clients and apps
 
-  openSession(sink: SessionSink, request: SessionRequest, now: number): SessionHandle {
+  openSession(sink: SessionSink, request: SessionRequest, now: number): Session {
     const session = this.sessions.open(sink, request, now);
     this.#requestFlush();
     return session;
@@ -334,7 +336,7 @@ export class Core {
   }
 
   /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
-  openEventFeed(onWaiting: () => void, now: number): EventFeed {
+  openEventFeed(onWaiting: () => void, now: number): EventQueue {
     return this.#parts.presence.openFeed(onWaiting, now);
   }
 

@@ -44,9 +44,6 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   msgpackr: ['wire', 'client', 'node', 'core', 'adapters'],
 };
 
-/** Circles of imports that remain, each by a file in it. Add none, and remove each one that is untied. */
-const CIRCLES = ['lib/core/session/sessions.ts'];
-
 const IMPORT =
   /(?:^|\n)\s*(?:import|export)\s[^;'"]*?from\s*['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]\s*\)|(?:^|\n)import\s+['"]([^'"]+)['"]/g;
 
@@ -101,16 +98,7 @@ test('no files of lib or of the simulator import each other in a circle, not eve
   for (const file of [...(await sourcesBelow('lib')), ...(await sourcesBelow('test/sim'))]) {
     imported.set(file, (await importsOf(file)).filter(({ target }) => target.startsWith('.')).map(pathOf));
   }
-  const circles = circlesIn(imported);
-  t.deepEqual(
-    circles.filter((files) => !CIRCLES.some((known) => files.includes(known))),
-    [],
-  );
-  t.deepEqual(
-    CIRCLES.filter((known) => !circles.flat().includes(known)),
-    [],
-    'these circles are untied, so remove them from CIRCLES',
-  );
+  t.deepEqual(circlesIn(imported), []);
 });
 
 /** The largest groups of files in which each leads to all others. */

@@ -2,9 +2,10 @@
 import { connect } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
-import type { HistoryResult, SessionHandle } from '../../lib/core/api.js';
+import type { HistoryResult } from '../../lib/core/api.js';
 import { InvariantBroken } from '../../lib/core/errors.js';
 import { Core } from '../../lib/core/node.js';
+import type { Session } from '../../lib/core/session/session.js';
 import type { SessionRequest, SessionSink } from '../../lib/core/session/types.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
@@ -19,7 +20,7 @@ class FragileCore extends Core {
   /** The error to throw; a TypeError by default. */
   fault: Error = new TypeError('planted');
 
-  override openSession(sink: SessionSink, request: SessionRequest, now: number): SessionHandle {
+  override openSession(sink: SessionSink, request: SessionRequest, now: number): Session {
     const session = super.openSession(sink, request, now);
     const { onMessage } = session;
     session.onMessage = (message, at) => {

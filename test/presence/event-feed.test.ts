@@ -1,7 +1,8 @@
 /** What an app that is down, or refuses events, is told later. */
 import test from 'ava';
+import type { EventQueue } from '../../lib/core/presence/event-queue.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
-import type { BatchOutcome, EventBatch, EventFeed } from '../../lib/core/presence/types.js';
+import type { BatchOutcome, EventBatch } from '../../lib/core/presence/types.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 import { OnlinePicture } from '../sim/presence/online-picture.js';
 
@@ -12,7 +13,7 @@ class Setup {
   readonly accepted: string[] = [];
   /** By default the app does not know snapshots, and fails on them. */
   answer = ({ events }: EventBatch): BatchOutcome => (events.length > 0 ? 'accepted' : 'failed');
-  readonly #feeds = new Map<TestNode, EventFeed>();
+  readonly #feeds = new Map<TestNode, EventQueue>();
 
   constructor(nodes: number) {
     this.cluster.startAll(nodes);
@@ -42,7 +43,7 @@ class Setup {
     return this.picture.errors(OnlinePicture.factsOf(users.map((user) => ({ user, channels: ['room'] }))));
   }
 
-  #take(feed: EventFeed): void {
+  #take(feed: EventQueue): void {
     for (let batch = feed.next(); batch !== null; batch = feed.next()) {
       const outcome = this.answer(batch);
       feed.settle(outcome, this.cluster.now);

@@ -6,7 +6,7 @@
 import type { Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { BatchOutcome, EventBatch, EventFeed, SlotEvent, Snapshot } from './types.js';
+import type { BatchOutcome, EventBatch, SlotEvent, Snapshot } from './types.js';
 
 /** A refused event is offered this often, over about four minutes. After that only a snapshot corrects the app. */
 const OFFERS_MAX = 9;
@@ -36,7 +36,7 @@ export interface EventQueuePorts {
   onWaiting(): void;
 }
 
-export class EventQueue implements EventFeed {
+export class EventQueue {
   readonly #ports: EventQueuePorts;
   /** All events of the three collections below, by channel and subject, the oldest first. */
   readonly #unconfirmed = new Map<string, Map<string, QueuedEvent[]>>();
@@ -108,6 +108,7 @@ export class EventQueue implements EventFeed {
 
   // the receiver
 
+  /** null if nothing waits. A batch that failed comes again as the same object, unless some of it is outdated. */
   next(): EventBatch | null {
     for (;;) {
       if (this.#batches.length === 0) this.#createBatches();
@@ -121,6 +122,7 @@ export class EventQueue implements EventFeed {
     }
   }
 
+  /** Call it once after each batch. */
   settle(outcome: BatchOutcome, now: number): void {
     const { events, snapshots } = this.#batches[0]!;
     if (outcome === 'failed' && events.length > 0) return;

@@ -2,15 +2,15 @@
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
-import type { SessionReader } from '../session/session.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
+import type { ClientReader } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
 
 interface LocalUser {
   /** The user's connections that read the channel. Empty while the user may still come back. */
-  readonly readers: SessionReader[];
+  readonly readers: ClientReader[];
   /** The user as last reported. */
   member: PresentUser;
 }
@@ -48,7 +48,7 @@ export class LocalReaders {
     return this.#connectedAnonymous + this.#leavingAnonymous.length;
   }
 
-  add(reader: SessionReader): void {
+  add(reader: ClientReader): void {
     const { user } = reader.session;
     if (user === '') {
       this.#connectedAnonymous++;
@@ -63,14 +63,14 @@ export class LocalReaders {
   }
 
   /** The client has unsubscribed. */
-  remove(reader: SessionReader): void {
+  remove(reader: ClientReader): void {
     const { user } = reader.session;
     if (user === '') this.#connectedAnonymous--;
     else if (this.#removeReader(reader)) this.#delete(user);
   }
 
   /** The connection has ended, but the reader may come back with another one. */
-  onDisconnect(reader: SessionReader, now: number): void {
+  onDisconnect(reader: ClientReader, now: number): void {
     const { user } = reader.session;
     const goneAt = now + PRESENCE_TIMES.goneMs;
     if (user !== '') {
@@ -82,7 +82,7 @@ export class LocalReaders {
   }
 
   /** Removes one connection of a user. Returns true if the user has no other. */
-  #removeReader(reader: SessionReader): boolean {
+  #removeReader(reader: ClientReader): boolean {
     const { user } = reader.session;
     const readers = this.#users.get(user)?.readers ?? [];
     const at = readers.indexOf(reader);
@@ -93,7 +93,7 @@ export class LocalReaders {
   }
 
   /** The client has changed its state. */
-  update({ session: { user } }: SessionReader): void {
+  update({ session: { user } }: ClientReader): void {
     if (this.#users.has(user)) this.#changed.add(user);
   }
 

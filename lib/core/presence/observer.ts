@@ -11,7 +11,7 @@ import { ObservedChannel, type OnChange } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { EventFeed, Snapshot } from './types.js';
+import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 type Told = Extract<PresenceMessage, { type: 'told' }>;
@@ -52,7 +52,7 @@ export class PresenceObserver {
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
   }
 
-  addReceiver(onWaiting: () => void): EventFeed {
+  addReceiver(onWaiting: () => void): EventQueue {
     const queue = new EventQueue({
       serves: (slot) => this.#served.has(slot),
       snapshotOf: (slot) => this.#snapshotOf(slot),

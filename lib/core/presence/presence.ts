@@ -6,7 +6,7 @@ import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
-import { SessionReader } from '../session/session.js';
+import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
 import type { PresencePorts } from './ports.js';
@@ -16,7 +16,7 @@ import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { EventFeed, NodeReaders, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+import type { ClientReader, NodeReaders, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -61,7 +61,7 @@ export class ChannelPresence {
   }
 
   /** Adds a receiver for the events of the channels that this node owns. Users already there cause no `join`. */
-  openFeed(onWaiting: () => void, now: number): EventFeed {
+  openFeed(onWaiting: () => void, now: number): EventQueue {
     if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
     const ports: ObserverPorts = {
       ...this.#ports,
@@ -79,7 +79,7 @@ export class ChannelPresence {
   }
 
   /** A client has subscribed to the channel. Ignores hidden ones: the app itself, and polls that do not wait. */
-  attach(reader: SessionReader, now: number): void {
+  attach(reader: ClientReader, now: number): void {
     if (this.#observer !== null && !reader.session.isHidden && this.#serves(reader.channel)) {
       this.#observer.observe(reader.channel, true, now);
     }
@@ -90,16 +90,16 @@ export class ChannelPresence {
   }
 
   /** The client has unsubscribed. */
-  detach(reader: SessionReader): void {
+  detach(reader: ClientReader): void {
     this.#detach(reader, (local) => local.remove(reader));
   }
 
   /** The client's connection has ended, and another may replace it. */
-  onDisconnect(reader: SessionReader, now: number): void {
+  onDisconnect(reader: ClientReader, now: number): void {
     this.#detach(reader, (local) => local.onDisconnect(reader, now));
   }
 
-  #detach(reader: SessionReader, removeFrom: (local: LocalReaders) => void): void {
+  #detach(reader: ClientReader, removeFrom: (local: LocalReaders) => void): void {
     if (this.#views.size > 0) this.#views.unwatch(reader);
     const local = this.#localReaders.get(reader.channel);
     if (local !== undefined && !reader.session.isHidden) {
@@ -110,7 +110,7 @@ export class ChannelPresence {
   }
 
   /** Sets the client's state in the channel, as JSON. `ageMs`: how long ago the client set it. */
-  setState(reader: SessionReader, state: string, ageMs = 0): void {
+  setState(reader: ClientReader, state: string, ageMs = 0): void {
     this.#states.set(reader, state, ageMs);
     const local = this.#localReaders.get(reader.channel);
     if (local === undefined) return;
@@ -119,7 +119,7 @@ export class ChannelPresence {
   }
 
   /** From now on the client gets the members of the channel. `knownVersion`: of the list that it has; '' for none. */
-  watch(reader: SessionReader, knownVersion: string, now: number): void {
+  watch(reader: ClientReader, knownVersion: string, now: number): void {
     if (!this.#ports.hasPresence(reader.channel)) return;
     this.#views.watch(reader, knownVersion, now);
     this.#handleToSelf(now);
@@ -144,7 +144,7 @@ export class ChannelPresence {
   }
 
   #describeReaders(channel: string): NodeReaders {
-    const byUser = new Map<string, SessionReader[]>();
+    const byUser = new Map<string, ClientReader[]>();
     let anonymous = 0;
     for (const reader of this.#sessionReaders(channel)) {
       const { user } = reader.session;
@@ -283,8 +283,8 @@ export class ChannelPresence {
     local.syncOwner(version, this.#ports.send);
   }
 
-  #sessionReaders(channel: string): SessionReader[] {
-    const readers = this.#ports.readersOf(channel).filter((reader) => reader instanceof SessionReader);
+  #sessionReaders(channel: string): ClientReader[] {
+    const readers = this.#ports.readersOf(channel).filter((reader): reader is ClientReader => 'session' in reader);
     return readers.filter(({ session }) => !session.isHidden);
   }
 }

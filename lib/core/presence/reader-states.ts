@@ -1,6 +1,6 @@
 /** States such as `{"typing":true}` that clients set in channels. They are not fields of readers, because most set none. */
 import type { PresentUser } from '../../wire/presence.js';
-import type { SessionReader } from '../session/session.js';
+import type { ClientReader } from './types.js';
 
 interface ReaderState {
   readonly state: string;
@@ -10,7 +10,7 @@ interface ReaderState {
 const NO_STATE: ReaderState = { state: '', stateAt: 0 };
 
 export class ReaderStates {
-  readonly #states = new Map<SessionReader, ReaderState>();
+  readonly #states = new Map<ClientReader, ReaderState>();
   readonly #wallNow: () => number;
   #lastAt = 0;
 
@@ -19,18 +19,18 @@ export class ReaderStates {
   }
 
   /** `ageMs`: how long ago the client set the state, which it sends again after a reconnect. */
-  set(reader: SessionReader, state: string, ageMs: number): void {
+  set(reader: ClientReader, state: string, ageMs: number): void {
     // two states of the same millisecond need an order too, and the time 0 means that there is no state
     this.#lastAt = Math.max(this.#wallNow(), this.#lastAt + 1);
     this.#states.set(reader, { state, stateAt: Math.max(1, this.#lastAt - ageMs) });
   }
 
-  delete(reader: SessionReader): void {
+  delete(reader: ClientReader): void {
     if (this.#states.size > 0) this.#states.delete(reader);
   }
 
   /** Describes a user. `readers`: the user's connections that read the channel, of which the latest state counts. */
-  describe(user: string, readers: readonly SessionReader[]): PresentUser {
+  describe(user: string, readers: readonly ClientReader[]): PresentUser {
     let latest = NO_STATE;
     let info = '';
     for (const reader of readers) {

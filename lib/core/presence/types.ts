@@ -1,6 +1,17 @@
 /** Results and events of presence. */
-import type { PresentMember } from '../../wire/client.js';
+import type { PresentMember, ServerMessage } from '../../wire/client.js';
 import type { PresentUser } from '../../wire/presence.js';
+
+/** A client's subscription to a channel. */
+export interface ClientReader {
+  readonly channel: string;
+  readonly session: {
+    readonly user: string;
+    readonly info: string;
+    readonly isHidden: boolean;
+    send(message: ServerMessage): void;
+  };
+}
 
 /** The readers of a channel on one node. */
 export interface NodeReaders {
@@ -58,11 +69,3 @@ export interface EventBatch {
 
 /** `refused`: the app objects to something in the batch. `failed`: it did not answer, or may accept the same batch later. */
 export type BatchOutcome = 'accepted' | 'refused' | 'failed';
-
-/** How a receiver takes its events from the core. */
-export interface EventFeed {
-  /** null if nothing waits. A batch that failed comes again as the same object, unless some of it is outdated. */
-  next(): EventBatch | null;
-  /** Call it once after each batch. */
-  settle(outcome: BatchOutcome, now: number): void;
-}

@@ -12,8 +12,9 @@ import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 import type { ClientAccess } from '../access/revocations.js';
-import type { HistoryResult, SessionHandle } from '../api.js';
+import type { HistoryResult } from '../api.js';
 import type { Core } from '../node.js';
+import type { Session } from './session.js';
 import type { StreamPositions } from './stream-positions.js';
 import type { DirectUrlOf, SessionSink } from './types.js';
 
@@ -67,7 +68,7 @@ export class LongPoll<M> implements SessionSink {
   readonly presence: ServerMessage[] = [];
   readonly #request: LongPollRequest;
   readonly #ports: LongPollPorts<M>;
-  #session: SessionHandle | null = null;
+  #session: Session | null = null;
   #fallbacks: { readonly next: readonly string[]; readonly spreadMs: number } | undefined;
   /** Channels with a message that did not fit into the answer. Their positions stay before it, so the next poll returns it. */
   readonly #truncated = new Set<string>();

@@ -2,23 +2,52 @@
  * One client's state on this node: its user and its subscriptions. Any node can serve any client, so a session misses no messages
  * while it waits to be moved, or if it never moves.
  */
-import { parseAfter, type StartWord } from '../../wire/after.js';
+import { historyPlace, parseAfter, type StartWord } from '../../wire/after.js';
 import type { After, ClientMessage, PresenceRequest, PublishItem, ServerMessage } from '../../wire/client.js';
+import { HistoryMessage } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel } from '../../wire/names.js';
 import { checkState } from '../../wire/payload.js';
 import { EMPTY_POSITION, formatPosition, type Position } from '../../wire/position.js';
-import type { SessionHandle } from '../api.js';
+import type { Permissions } from '../access/permissions.js';
+import type { HistoryResult, ResultCallback } from '../api.js';
+import type { Feeds } from '../feed/feeds.js';
 import { FeedReader } from '../feed/reader.js';
-import type { Entry, Gap } from '../types.js';
+import { historyAnswer } from '../history/history-answer.js';
+import type { HistoryQueries } from '../history/history-queries.js';
+import type { ChannelPresence } from '../presence/presence.js';
+import type { PresenceResult } from '../presence/types.js';
+import type { AppendRequest, Entry, Gap } from '../types.js';
+import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
-import type { Sessions } from './sessions.js';
 import type { Grants, SessionRequest, SessionSink } from './types.js';
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
+
+/** What a session calls in the rest of the core. */
+export interface SessionPorts {
+  readonly feeds: Feeds;
+  readonly permissions: Permissions;
+  readonly presence: ChannelPresence;
+  readonly balance: ClientBalance;
+  publish(request: AppendRequest, now: number): void;
+  history: HistoryQueries['history'];
+  newId(): string;
+  /** Asks for a `flush` at the end of this turn. */
+  requestFlush(): void;
+}
+
+/** What a session calls in `Sessions`, which creates it. */
+export interface SessionHost {
+  readonly ports: SessionPorts;
+  welcome(session: Session): ServerMessage;
+  place(session: Session, channel: string, isAdmitted: boolean): boolean;
+  keepForLater(session: Session, message: ClientMessage): void;
+  remove(session: Session): void;
+}
 
 /** One subscription of a session. */
 export class SessionReader extends FeedReader {
@@ -48,7 +77,7 @@ export class SessionReader extends FeedReader {
   }
 }
 
-export class Session implements SessionHandle {
+export class Session {
   readonly user: string;
   readonly sink: SessionSink;
   /** This node must serve the client, whatever the table says. */
@@ -69,9 +98,11 @@ export class Session implements SessionHandle {
   hasPublished = false;
   /** Number of the client's publishes and queries without an answer. */
   #unanswered = 0;
+  /** Those of them that are queries. */
+  #openQueries = 0;
   /** Set once the session only waits for these answers. */
   #closeWhenAnswered: (() => void) | null = null;
-  readonly #sessions: Sessions;
+  readonly #sessions: SessionHost;
   /** Where to start in the user's own channel. */
   readonly #ownAfter: After;
   /** Readers of all channels except the user's own. null until there is one, because most sessions only read that channel. */
@@ -79,7 +110,7 @@ export class Session implements SessionHandle {
   #ownReader: SessionReader | null = null;
 
   /** @throws HalodError `bad-position`: already here, because it may take long until the session is admitted */
-  constructor(sessions: Sessions, sink: SessionSink, request: SessionRequest) {
+  constructor(sessions: SessionHost, sink: SessionSink, request: SessionRequest) {
     this.#sessions = sessions;
     this.sink = sink;
     this.user = request.user;
@@ -93,6 +124,10 @@ export class Session implements SessionHandle {
     this.isHidden = request.hidden ?? false;
     this.#ownAfter = request.after ?? 'now';
     parseAfter(this.#ownAfter);
+  }
+
+  get #ports(): SessionPorts {
+    return this.#sessions.ports;
   }
 
   /** The channel whose owner should serve this session; '' while it reads nothing. */
@@ -124,12 +159,7 @@ export class Session implements SessionHandle {
     else this.#closeWhenAnswered = () => this.close(code, reason, now);
   }
 
-  /** A request of the client is being handled. Call `onAnswered` after its answer was sent. */
-  onAsked(): void {
-    this.#unanswered++;
-  }
-
-  onAnswered(): void {
+  #onAnswered(): void {
     if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
   }
 
@@ -137,8 +167,8 @@ export class Session implements SessionHandle {
     if (this.state === 'closed') return;
     this.state = 'closed';
     for (const reader of this.readers()) {
-      this.#sessions.presence.onDisconnect(reader, now);
-      this.#sessions.feeds.detach(reader);
+      this.#ports.presence.onDisconnect(reader, now);
+      this.#ports.feeds.detach(reader);
     }
     this.#readers = null;
     this.#ownReader = null;
@@ -150,16 +180,17 @@ export class Session implements SessionHandle {
     return this.#ownReader === null ? others : [this.#ownReader, ...others];
   }
 
+  /** Sets new permissions, from a new token or new decisions of the app. Ends subscriptions that they do not allow. */
   regrant(grants: Grants): void {
     this.grants = grants;
     this.endForbidden();
-    this.#sessions.requestFlush();
+    this.#ports.requestFlush();
   }
 
   /** Ends subscriptions that the client is no longer allowed, with an error for each. */
   endForbidden(): void {
     for (const { channel } of this.readers()) {
-      if (this.#sessions.permissions.maySubscribe(this, channel)) continue;
+      if (this.#ports.permissions.maySubscribe(this, channel)) continue;
       this.#endSubscription(channel);
       this.send({ type: 'error', channel, error: plainError('forbidden').toBody() });
     }
@@ -176,7 +207,7 @@ export class Session implements SessionHandle {
       if (!(error instanceof HalodError)) throw error;
       this.refuse(message, error);
     }
-    this.#sessions.requestFlush();
+    this.#ports.requestFlush();
   }
 
   #handle(message: ClientMessage, now: number): void {
@@ -193,17 +224,17 @@ export class Session implements SessionHandle {
       case 'state': {
         const reader = this.#readerOf(message.channel);
         // if there is no subscription, the client already knows, because it got an error or the end of the channel
-        if (reader !== undefined) this.#sessions.presence.setState(reader, stateText(message.state));
+        if (reader !== undefined) this.#ports.presence.setState(reader, stateText(message.state));
         return;
       }
       case 'publish':
         return this.#publish(message.ref, message.messages, now);
       case 'history':
         this.#checkMayRead(message.channel);
-        return this.#sessions.queryHistory(this, message, now);
+        return this.#queryHistory(message, now);
       case 'presence':
         this.#checkMayRead(message.channel);
-        return this.#sessions.queryPresence(this, message, now);
+        return this.#queryPresence(message, now);
       case 'refresh':
         // the transport verifies tokens and calls `regrant`
         return;
@@ -217,7 +248,7 @@ export class Session implements SessionHandle {
   /** @throws HalodError `bad-channel`, `forbidden` */
   #checkMayRead(channel: string): void {
     checkChannel(channel);
-    if (!this.#sessions.permissions.maySubscribe(this, channel)) throw plainError('forbidden');
+    if (!this.#ports.permissions.maySubscribe(this, channel)) throw plainError('forbidden');
   }
 
   /** Answers the message with an error. */
@@ -242,9 +273,9 @@ export class Session implements SessionHandle {
       }
       this.#readers.set(channel, reader);
     }
-    this.#sessions.feeds.attach(reader, now);
-    this.#sessions.presence.attach(reader, now);
-    if (isFirst) this.#sessions.balance.onAnonymousReader(channel, now);
+    this.#ports.feeds.attach(reader, now);
+    this.#ports.presence.attach(reader, now);
+    if (isFirst) this.#ports.balance.onAnonymousReader(channel, now);
   }
 
   #subscribeWith(presence: PresenceRequest | undefined, channel: string, after: After, now: number): void {
@@ -253,8 +284,8 @@ export class Session implements SessionHandle {
     const reader = this.#readerOf(channel);
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
-    if (state !== '') this.#sessions.presence.setState(reader, state, presence.ageMs);
-    this.#sessions.presence.watch(reader, presence.known ?? '', now);
+    if (state !== '') this.#ports.presence.setState(reader, state, presence.ageMs);
+    this.#ports.presence.watch(reader, presence.known ?? '', now);
   }
 
   #unsubscribe(channel: string): void {
@@ -274,30 +305,81 @@ export class Session implements SessionHandle {
     if (reader === undefined) return;
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
-    this.#sessions.presence.detach(reader);
-    this.#sessions.feeds.detach(reader);
+    this.#ports.presence.detach(reader);
+    this.#ports.feeds.detach(reader);
     if (reader === this.#ownReader) this.#ownReader = null;
     else this.#readers?.delete(channel);
+  }
+
+  #queryHistory(m: Extract<ClientMessage, { type: 'history' }>, now: number): void {
+    const { ref, channel } = m;
+    const isGone = (): boolean => this.state === 'closed' || this.sink.full === true;
+    const mayContinue = (): boolean => !isGone() && this.sink.isInDebt !== true;
+    const answer: ResultCallback<HistoryResult> = (result) => {
+      if (isGone()) return;
+      if (this.sink.isInDebt === true) return this.refuse(m, plainError('too-many'));
+      if (!this.#ports.permissions.maySubscribe(this, channel)) return this.refuse(m, plainError('forbidden'));
+      if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
+    };
+    const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
+    this.#query(answer, (done) => this.#ports.history(channel, historyPlace(m), limit, done, now, { mayContinue }));
+  }
+
+  #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
+    const { ref, channel } = m;
+    const answer: ResultCallback<PresenceResult> = (result) => {
+      if (this.state === 'closed') return;
+      if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      const { members, count, anonymous } = result.value;
+      this.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
+    };
+    this.#query(answer, (done) => this.#ports.presence.ask(channel, done, now));
+  }
+
+  /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
+  #query<T>(answer: ResultCallback<T>, send: (done: ResultCallback<T>) => void): void {
+    if (this.#openQueries >= LIMITS.queriesPerSession) {
+      throw new HalodError(
+        'too-many',
+        `a connection may have at most ${LIMITS.queriesPerSession} unanswered requests for history or presence`,
+      );
+    }
+    this.#openQueries++;
+    this.#unanswered++;
+    const onDone = (): void => {
+      this.#openQueries--;
+      this.#onAnswered();
+    };
+    try {
+      send((result) => {
+        answer(result);
+        onDone();
+      });
+    } catch (error) {
+      onDone();
+      throw error;
+    }
   }
 
   #publish(ref: number, items: readonly PublishItem[], now: number): void {
     const ports: BatchPorts = {
       user: this.user,
       grants: this.grants,
-      mayPublish: (channel) => this.#sessions.permissions.mayPublish(this, channel),
-      publish: (request, at) => this.#sessions.publish(request, at),
-      newId: () => this.#sessions.newId(),
+      mayPublish: (channel) => this.#ports.permissions.mayPublish(this, channel),
+      publish: this.#ports.publish,
+      newId: this.#ports.newId,
       refusalOf: (error) => {
         if (error instanceof HalodError) return error;
         throw error;
       },
       onAnswered: (results) => {
         if (this.state !== 'closed') this.send({ type: 'published', ref, results });
-        this.onAnswered();
+        this.#onAnswered();
       },
     };
     this.hasPublished = true;
-    this.onAsked();
+    this.#unanswered++;
     publishBatch(items, ports, now);
   }
 }

@@ -3,42 +3,21 @@
  * dies. The rate of admissions is limited: if too many clients come at once, they wait in a queue, without an error.
  */
 
-import { historyPlace } from '../../wire/after.js';
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
-import { HistoryMessage } from '../../wire/codec-client.js';
-import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Revocation } from '../../wire/revocations.js';
-import type { Permissions } from '../access/permissions.js';
-import type { HistoryResult, ResultCallback } from '../api.js';
-import type { Feeds } from '../feed/feeds.js';
-import { historyAnswer } from '../history/history-answer.js';
-import type { HistoryQueries } from '../history/history-queries.js';
-import type { ChannelPresence } from '../presence/presence.js';
-import type { PresenceResult } from '../presence/types.js';
 import type { Slices, Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
-import type { AppendRequest } from '../types.js';
-import type { ClientBalance } from './balance.js';
 import { FairQueue } from './fair-queue.js';
-import { Session, SessionReader } from './session.js';
+import { Session, type SessionHost, type SessionPorts, SessionReader } from './session.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-export interface SessionsPorts {
-  readonly feeds: Feeds;
-  readonly permissions: Permissions;
-  readonly balance: ClientBalance;
+export interface SessionsPorts extends SessionPorts {
   /** Where readers of the channel should connect if this node dies, best first; for '' any live nodes. */
   fallbackUrls(channel: string): readonly string[];
   /** Number of nodes that would take over sessions if this node died. */
   successorCount(): number;
-  publish(request: AppendRequest, now: number): void;
-  history: HistoryQueries['history'];
-  readonly presence: ChannelPresence;
-  newId(): string;
-  /** Asks for a `flush` at the end of this turn. */
-  requestFlush(): void;
   readonly self: string;
   readonly url: string;
   iteration(): string;
@@ -60,18 +39,12 @@ const WAITING_MESSAGES_MAX = 256;
 /** Of closing one session, in the unit of `Slices`. */
 const CLOSE_COST = 30;
 
-export class Sessions {
-  readonly feeds: Feeds;
-  readonly permissions: Permissions;
-  readonly presence: ChannelPresence;
-  readonly balance: ClientBalance;
+export class Sessions implements SessionHost {
   readonly admitted = new Set<Session>();
-  readonly #ports: SessionsPorts;
+  readonly ports: SessionsPorts;
   readonly #admission: TokenBucket;
   readonly #sessionsPerSecond: number;
   readonly #waiting = new FairQueue<Session, ClientMessage>();
-  /** Number of queries of each session that wait for another node's answer. */
-  readonly #openQueries = new Map<Session, number>();
   /** Sessions that have yet to get a `next` message: the new URLs to use if this node dies. */
   #toNotify: Session[] = [];
   #notifyAt = Number.POSITIVE_INFINITY;
@@ -79,11 +52,7 @@ export class Sessions {
   #announcedSpreadMs = 0;
 
   constructor(ports: SessionsPorts, sessionsPerSecond: number) {
-    this.#ports = ports;
-    this.feeds = ports.feeds;
-    this.permissions = ports.permissions;
-    this.presence = ports.presence;
-    this.balance = ports.balance;
+    this.ports = ports;
     this.#sessionsPerSecond = sessionsPerSecond;
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
@@ -97,9 +66,9 @@ export class Sessions {
     const session = new Session(this, sink, request);
     if (this.#closeIfRevoked(session, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
-    if (this.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
+    if (this.ports.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
     // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
-    const isPlacedNow = request.user !== '' || (this.balance.isFull && request.grants.isApp !== true);
+    const isPlacedNow = request.user !== '' || (this.ports.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session, '', false)) return session;
     if (this.#waiting.size === 0 && this.#admission.take(now)) {
       this.#admit(session, now);
@@ -128,7 +97,6 @@ export class Sessions {
   remove(session: Session): void {
     this.admitted.delete(session);
     this.#waiting.delete(session);
-    this.#openQueries.delete(session);
   }
 
   /**
@@ -138,11 +106,11 @@ export class Sessions {
   place(session: Session, channel: string, isAdmitted: boolean): boolean {
     // the app on an embedded node needs no descriptor, and a poll that does not wait ends at once
     if (session.isHidden) return true;
-    const leaves = session.mayRedirect && !this.#ports.sharesAddress ? 'freely' : 'never';
-    const place = this.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
+    const leaves = session.mayRedirect && !this.ports.sharesAddress ? 'freely' : 'never';
+    const place = this.ports.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
     if (place === 'here') return true;
     if (place === 'nowhere') {
-      session.close(CLOSE.tooMany, this.balance.refusal().message, 0);
+      session.close(CLOSE.tooMany, this.ports.balance.refusal().message, 0);
     } else {
       const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
       session.send({ type: 'redirect', url: place.url, reason });
@@ -154,10 +122,10 @@ export class Sessions {
   welcome(session: Session): ServerMessage {
     return {
       type: 'connected',
-      node: this.#ports.self,
-      url: this.#ports.sharesAddress ? '' : this.#ports.url,
+      node: this.ports.self,
+      url: this.ports.sharesAddress ? '' : this.ports.url,
       user: session.user,
-      iteration: this.#ports.iteration(),
+      iteration: this.ports.iteration(),
       pingMs: LIMITS.clientPingMs,
       next: this.#fallbacksOf(session),
       spreadMs: this.spreadMs(),
@@ -167,77 +135,8 @@ export class Sessions {
 
   /** If this node dies, its clients should spread their reconnects over this time, to fit the budget of the other nodes. */
   spreadMs(): number {
-    const successors = Math.max(1, this.#ports.successorCount());
+    const successors = Math.max(1, this.ports.successorCount());
     return Math.ceil((this.admitted.size / successors / this.#sessionsPerSecond) * 1_000);
-  }
-
-  publish(request: AppendRequest, now: number): void {
-    this.#ports.publish(request, now);
-  }
-
-  queryHistory(session: Session, m: Extract<ClientMessage, { type: 'history' }>, now: number): void {
-    const { ref, channel } = m;
-    const isGone = (): boolean => session.state === 'closed' || session.sink.full === true;
-    const mayContinue = (): boolean => !isGone() && session.sink.isInDebt !== true;
-    const answer: ResultCallback<HistoryResult> = (result) => {
-      if (isGone()) return;
-      if (session.sink.isInDebt === true) return session.refuse(m, plainError('too-many'));
-      if (!this.permissions.maySubscribe(session, channel)) return session.refuse(m, plainError('forbidden'));
-      if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
-      session.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
-    };
-    const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
-    this.#query(session, answer, (done) =>
-      this.#ports.history(channel, historyPlace(m), limit, done, now, { mayContinue }),
-    );
-  }
-
-  queryPresence(session: Session, m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
-    const { ref, channel } = m;
-    const answer: ResultCallback<PresenceResult> = (result) => {
-      if (session.state === 'closed') return;
-      if (!result.ok) return session.send({ type: 'error', ref, channel, error: result.error });
-      const { members, count, anonymous } = result.value;
-      session.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
-    };
-    this.#query(session, answer, (done) => this.presence.ask(channel, done, now));
-  }
-
-  /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
-  #query<T>(session: Session, answer: ResultCallback<T>, send: (done: ResultCallback<T>) => void): void {
-    const open = this.#openQueries.get(session) ?? 0;
-    if (open >= LIMITS.queriesPerSession) {
-      throw new HalodError(
-        'too-many',
-        `a connection may have at most ${LIMITS.queriesPerSession} unanswered requests for history or presence`,
-      );
-    }
-    this.#openQueries.set(session, open + 1);
-    session.onAsked();
-    try {
-      send((result) => {
-        answer(result);
-        this.#queryDone(session);
-      });
-    } catch (error) {
-      this.#queryDone(session);
-      throw error;
-    }
-  }
-
-  #queryDone(session: Session): void {
-    const open = this.#openQueries.get(session) ?? 0;
-    if (open > 1) this.#openQueries.set(session, open - 1);
-    else this.#openQueries.delete(session);
-    session.onAnswered();
-  }
-
-  requestFlush(): void {
-    this.#ports.requestFlush();
-  }
-
-  newId(): string {
-    return this.#ports.newId();
   }
 
   /** Ends connections and subscriptions that a new revocation forbids. For a `refresh`, asks the app again. */
@@ -252,7 +151,7 @@ export class Sessions {
   /** All sessions of a user, found through the readers of the user's own channel. */
   #sessionsOf(user: string): Session[] {
     const sessions = [...this.#waiting].filter((session) => session.user === user);
-    for (const reader of this.feeds.readersOf(`@${user}`)) {
+    for (const reader of this.ports.feeds.readersOf(`@${user}`)) {
       if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
     }
     return sessions;
@@ -261,7 +160,7 @@ export class Sessions {
   /** Closes the session if its token was revoked or the app disconnected its user. Returns whether it did. */
   #closeIfRevoked(session: Session, now: number): boolean {
     try {
-      this.permissions.checkNotRevoked(session);
+      this.ports.permissions.checkNotRevoked(session);
       return false;
     } catch (error) {
       if (!(error instanceof HalodError)) throw error;
@@ -313,7 +212,7 @@ export class Sessions {
   }
 
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {
-    if (!this.#ports.sharesAddress) return this.#ports.fallbackUrls(homeChannel);
-    return directUrlOf === undefined ? [] : this.#ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
+    if (!this.ports.sharesAddress) return this.ports.fallbackUrls(homeChannel);
+    return directUrlOf === undefined ? [] : this.ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
   }
 }

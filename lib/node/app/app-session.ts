@@ -2,8 +2,9 @@
  * A session in the core that reads one channel for the app. The app's listeners may call the core, but not while the core
  * is calling this session, so they get the messages a moment later.
  */
-import type { SessionHandle } from '../../core/api.js';
+
 import { ALL_GRANTS } from '../../core/session/grants.js';
+import type { Session } from '../../core/session/session.js';
 import type { SessionSink } from '../../core/session/types.js';
 import type { After, ServerMessage } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
@@ -21,7 +22,7 @@ export interface AppSessionPorts {
 export class AppSession implements SessionSink {
   readonly #context: NodeContext;
   readonly #ports: AppSessionPorts;
-  readonly #session: SessionHandle;
+  readonly #session: Session;
   #pending: (() => void)[] = [];
   #isOver = false;
 

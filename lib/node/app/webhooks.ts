@@ -8,7 +8,8 @@ import type { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/node.js';
-import type { BatchOutcome, EventBatch, EventFeed } from '../../core/presence/types.js';
+import type { EventQueue } from '../../core/presence/event-queue.js';
+import type { BatchOutcome, EventBatch } from '../../core/presence/types.js';
 import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 
@@ -35,7 +36,7 @@ export class Webhooks {
   /** Added to warnings, if the secret may be why the app does not accept a request. */
   readonly #secretHint: string;
   #core: Core | null = null;
-  #feed!: EventFeed;
+  #feed!: EventQueue;
   /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
   readonly #isFailing = { events: false, snapshots: false };
   #isSending = false;

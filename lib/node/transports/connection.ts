@@ -1,5 +1,5 @@
 /** The base class of persistent client connections. It owns the session in the core, and ends it when the socket is closed. */
-import type { SessionHandle } from '../../core/api.js';
+import type { Session } from '../../core/session/session.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientBacklog } from './backlog.js';
@@ -11,7 +11,7 @@ export abstract class ClientConnection extends SocketWriter implements Pingable,
   alive = true;
   pingBucket = 0;
   protected readonly context: NodeContext;
-  protected session: SessionHandle | null = null;
+  protected session: Session | null = null;
   /** The quotas that the connection uses; null for apps, and after the end. */
   protected allowance: Allowance | null;
 

@@ -3,13 +3,14 @@
  * their real bytes. All connections of a client to a node share the link between the two hosts, and their messages are real JSON.
  */
 
-import type { HistoryResult, NodePorts, ResultCallback, SessionHandle } from '../../../lib/core/api.js';
+import type { HistoryResult, NodePorts, ResultCallback } from '../../../lib/core/api.js';
 import type { ChannelsOptions } from '../../../lib/core/channel/options.js';
 import { describeEvent } from '../../../lib/core/events.js';
 import type { MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { Member } from '../../../lib/core/membership/types.js';
 import { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
+import type { Session } from '../../../lib/core/session/session.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../../lib/core/types.js';
 import type { After, ClientMessage, ServerMessage } from '../../../lib/wire/client.js';
@@ -72,7 +73,7 @@ export class DeliveryNodeProgram implements Program {
   readonly core: Core;
   readonly #options: DeliveryNodeOptions;
   readonly #ports: ProcessPorts;
-  readonly #sessions = new Map<string, { session: SessionHandle; client: string }>();
+  readonly #sessions = new Map<string, { session: Session; client: string }>();
   /** Connections that this node has closed. Messages that the client had already sent on them are ignored. */
   readonly #ended = new Set<string>();
   readonly #calls: HttpCalls;

@@ -1,8 +1,8 @@
 /** An app that writes short channels to their end, and readers that arrive at any node at any moment: see checkers/arrivals.ts. */
 
-import type { SessionHandle } from '../../../lib/core/api.js';
 import type { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
+import type { Session } from '../../../lib/core/session/session.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../../lib/wire/entry.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
@@ -35,7 +35,7 @@ interface Visit {
   readonly arrival: Arrival;
   readonly where: string;
   readonly process: SimProcess;
-  session?: SessionHandle;
+  session?: Session;
   isCutShort: boolean;
 }
 

@@ -2,7 +2,7 @@
  * Clients that ask a node who is in a channel, or begin to watch it, at any moment. The node may refuse, or take its time. But an
  * answer, and a first list, must name every user who was there all the while.
  */
-import type { SessionHandle } from '../../../lib/core/api.js';
+
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
 import type { Session } from '../../../lib/core/session/session.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
@@ -67,7 +67,7 @@ export class Newcomers {
         callNode(this.#world, host, program, 0, (now) => session.onClosed(now));
       },
     };
-    let session: SessionHandle;
+    let session: Session;
     callNode(this.#world, host, program, 0, (now) => {
       // hidden, so that the newcomer does not change who is present
       const client = { user: '', grants: ALL_GRANTS, firstConnectedAt: 0, relay: true, movable: false, hidden: true };
