@@ -290,6 +290,7 @@ export class Parts {
       ownerOf,
       serves,
       random: this.#ports.random,
+      slices: this.slices,
       send: (to, message) => {
         const users = 'users' in message ? (message.users?.length ?? 0) : 0;
         this.network.send(to, encodePresence(message), ROUGH_BYTES.message + ROUGH_BYTES.user * users);

@@ -1,6 +1,7 @@
 /** A node that cannot know who reads a channel says so, and never answers "nobody" instead. */
 import test from 'ava';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
+import type { PresenceResult } from '../../lib/core/presence/types.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 
 /** Alice reads the room at the first node. */
@@ -51,4 +52,53 @@ test('the question fails while a live node cannot be reached, and is answered wi
     ask(cluster, second, () => cluster.kill(third)),
     'alice',
   );
+});
+
+/** Users `u0`, `u1` … read the room, in turn at each node. */
+function fillRoom(cluster: TestCluster, from: number, to: number): void {
+  for (let i = from; i < to; i++) {
+    const { session } = cluster.connect(cluster.nodes[i % cluster.nodes.length]!, `u${i}`, { relay: true });
+    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  }
+}
+
+function askFirstNode(cluster: TestCluster, results: PresenceResult[]): void {
+  cluster.nodes[0]!.core.presence('room', (result) => void (result.ok && results.push(result.value)), cluster.now);
+}
+
+test('all who ask during a query share the next one, which has the readers that they know of', (t) => {
+  const cluster = startCluster();
+  const results: PresenceResult[] = [];
+  askFirstNode(cluster, results);
+  fillRoom(cluster, 0, 1);
+  for (let i = 0; i < 100; i++) askFirstNode(cluster, results);
+  cluster.run(50);
+  t.is(new Set(results).size, 2);
+  t.deepEqual(
+    results.map(({ count }) => count),
+    [1, ...Array.from({ length: 100 }, () => 2)],
+  );
+});
+
+test('the answer about a large room has its first thousand names, and is shared for a moment', (t) => {
+  const size = 3_300;
+  const cluster = new TestCluster();
+  cluster.startAll(3, { sessionsPerSecond: 100_000 });
+  fillRoom(cluster, 0, size);
+  const results: PresenceResult[] = [];
+  for (let i = 0; i < 10; i++) {
+    askFirstNode(cluster, results);
+    cluster.run(20);
+  }
+  t.deepEqual([results.length, new Set(results).size, results[0]!.count], [10, 1, size]);
+  const names = Array.from({ length: size }, (_, i) => `u${i}`).sort();
+  t.deepEqual(
+    results[0]!.members.map(({ user }) => user),
+    names.slice(0, 1_000),
+  );
+  fillRoom(cluster, size, size + 1);
+  cluster.run(size * PRESENCE_TIMES.sharedPerReaderMs);
+  askFirstNode(cluster, results);
+  cluster.run(20);
+  t.is(results[10]!.count, size + 1);
 });

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import { Deque } from '../memory/deque.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader } from './types.js';
@@ -29,7 +30,7 @@ export class LocalReaders {
   /** Number of anonymous readers with a connection. */
   #connectedAnonymous = 0;
   /** The same times for anonymous readers without a connection. A new anonymous reader is taken for the first of them. */
-  readonly #leavingAnonymous: number[] = [];
+  readonly #leavingAnonymous = new Deque<number>();
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
   /** Users who have come, changed or gone since the last report. */
@@ -152,7 +153,7 @@ export class LocalReaders {
       this.#leaving.delete(user);
       this.#delete(user);
     }
-    while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous[0]! <= now) this.#leavingAnonymous.shift();
+    while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous.peek()! <= now) this.#leavingAnonymous.shift();
   }
 
   #delete(user: string): void {

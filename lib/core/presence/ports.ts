@@ -2,10 +2,12 @@
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage } from '../../wire/presence.js';
 import type { Random } from '../random.js';
+import type { Slices } from '../slices.js';
 
 export interface PresencePorts {
   readonly self: NodeId;
   readonly random: Random;
+  readonly slices: Slices;
   send(to: NodeId, message: PresenceMessage): void;
   slotOf(channel: string): Slot;
   /** The owner in the current table; undefined if no node owns the slot. */

@@ -1,89 +1,102 @@
 /**
  * Asks all nodes who reads a channel now, because its owner keeps a list only while someone watches it. There is only a result
- * if each node has answered, failed or left: a node that is silent may well have readers.
+ * if each node has answered, failed or left: a node that is silent may well have readers. The work grows with the room, so a
+ * channel has one query at a time, and the result for a large room is given to all who ask for a while.
  */
 import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import type { PresenceMessage } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
+import type { Work } from '../slices.js';
+import { combineReaders, describeReaders } from './census.js';
 import type { PresencePorts } from './ports.js';
-import { toPresentMember } from './roster-view.js';
+import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { NodeReaders, PresenceResult } from './types.js';
 
 type ReadersAnswer = Extract<PresenceMessage, { type: 'readers-answer' }>;
+type Asker = ResultCallback<PresenceResult>;
+
+/** Up to this many readers are counted at once, and more in slices. */
+const READERS_AT_ONCE = 1_000;
 
 interface Query {
   readonly channel: string;
   readonly waitingFor: Set<NodeId>;
-  /** By name; null if a node sent only the name. */
-  readonly users: Map<string, PresentUser | null>;
-  /** Number of further users, whose names the nodes did not send. */
-  unnamed: number;
-  anonymous: number;
-  readonly answer: ResultCallback<PresenceResult>;
+  readonly ownReaders: readonly object[];
+  readonly fromPeers: NodeReaders[];
+  readonly askers: readonly Asker[];
+  /** Those who asked after the query had begun. It may lack a change that they know of, so they get the next one. */
+  readonly lateAskers: Asker[];
   readonly deadlineAt: number;
 }
 
 export class PresenceQueries {
   readonly #ports: PresencePorts;
-  readonly #readersOf: (channel: string) => NodeReaders;
+  readonly #states: ReaderStates;
+  /** Queries that wait for peers, by the number of their request. */
   readonly #queries = new Map<number, Query>();
+  /** These, and those whose result is being computed. */
+  readonly #byChannel = new Map<string, Query>();
+  readonly #shared = new Map<string, { readonly value: PresenceResult; readonly until: number }>();
   #lastReq = 0;
   /** When to ask the nodes again that have not answered, because links lose frames. */
   #retryAt = 0;
 
-  constructor(ports: PresencePorts, readersOf: (channel: string) => NodeReaders) {
+  constructor(ports: PresencePorts, states: ReaderStates) {
     this.#ports = ports;
-    this.#readersOf = readersOf;
+    this.#states = states;
   }
 
-  ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
+  ask(channel: string, answer: Asker, now: number): void {
     if (!this.#ports.hasJoined()) return answer({ ok: false, error: plainError('starting').toBody() });
+    const shared = this.#shared.get(channel);
+    if (shared !== undefined && now < shared.until) return answer({ ok: true, value: shared.value });
+    const running = this.#byChannel.get(channel);
+    if (running !== undefined) return void running.lateAskers.push(answer);
     // the limit for publishes in flight serves for queries too
-    if (this.#queries.size >= LIMITS.publishesInFlightMax) {
+    if (this.#byChannel.size >= LIMITS.publishesInFlightMax) {
       return answer({ ok: false, error: plainError('overloaded').toBody() });
     }
+    this.#begin(channel, [answer], now);
+  }
+
+  #begin(channel: string, askers: readonly Asker[], now: number): void {
     const peers = this.#ports.peers();
-    const { users, anonymous } = this.#readersOf(channel);
     const query: Query = {
       channel,
       waitingFor: new Set(peers),
-      users: new Map(users.map((member) => [member.user, member])),
-      unnamed: 0,
-      anonymous,
-      answer,
+      ownReaders: this.#ports.readersOf(channel),
+      fromPeers: [],
+      askers,
+      lateAskers: [],
       deadlineAt: now + PRESENCE_TIMES.queryMs,
     };
     const req = ++this.#lastReq;
     if (this.#queries.size === 0) this.#retryAt = now + PRESENCE_TIMES.retryMs;
     this.#queries.set(req, query);
-    if (peers.length === 0) return this.#finish(req, query);
+    this.#byChannel.set(channel, query);
+    if (peers.length === 0) return this.#finish(req, query, now);
     for (const peer of peers) this.#ports.send(peer, { type: 'readers-ask', req, channel });
   }
 
   onAsk(from: NodeId, req: number, channel: string): void {
-    const { users, anonymous } = this.#readersOf(channel);
-    const { presenceListedMax, presenceNamedMax } = LIMITS;
-    const others = users.slice(presenceListedMax, presenceNamedMax).map(({ user }) => user);
-    const unnamed = Math.max(0, users.length - presenceNamedMax);
-    const listed = users.slice(0, presenceListedMax);
-    this.#ports.send(from, { type: 'readers-answer', req, users: listed, others, unnamed, anonymous });
+    const readers = this.#ports.readersOf(channel);
+    this.#run(this.#answerPeer(from, req, readers), readers.length);
   }
 
-  onAnswer(from: NodeId, { req, users, others, unnamed, anonymous }: ReadersAnswer): void {
-    const query = this.#queries.get(req);
+  *#answerPeer(to: NodeId, req: number, readers: readonly object[]): Work {
+    const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
+    this.#ports.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
+  }
+
+  onAnswer(from: NodeId, answer: ReadersAnswer, now: number): void {
+    const query = this.#queries.get(answer.req);
     if (query === undefined || !query.waitingFor.delete(from)) return;
-    for (const member of users) {
-      const known = query.users.get(member.user);
-      if (known === undefined || known === null || known.stateAt < member.stateAt) query.users.set(member.user, member);
-    }
-    for (const user of others) if (!query.users.has(user)) query.users.set(user, null);
-    query.unnamed += unnamed;
-    query.anonymous += anonymous;
-    if (query.waitingFor.size === 0) this.#finish(req, query);
+    query.fromPeers.push(answer);
+    if (query.waitingFor.size === 0) this.#finish(answer.req, query, now);
   }
 
   /** The peer's answers may be lost, or the peer is gone. */
@@ -97,13 +110,14 @@ export class PresenceQueries {
   }
 
   tick(now: number): void {
+    for (const [channel, { until }] of this.#shared) if (now >= until) this.#shared.delete(channel);
     if (now < this.nextWakeAt()) return;
     this.#retryAt = now + PRESENCE_TIMES.retryMs;
     const live = new Set(this.#ports.peers());
     for (const [req, query] of [...this.#queries]) {
       const { channel, waitingFor } = query;
       for (const peer of waitingFor) if (!live.has(peer)) waitingFor.delete(peer);
-      if (waitingFor.size === 0) this.#finish(req, query);
+      if (waitingFor.size === 0) this.#finish(req, query, now);
       else if (now >= query.deadlineAt) this.#fail(req, query);
       else for (const peer of waitingFor) this.#ports.send(peer, { type: 'readers-ask', req, channel });
     }
@@ -111,22 +125,46 @@ export class PresenceQueries {
 
   expireAll(): void {
     for (const [req, query] of [...this.#queries]) this.#fail(req, query);
+    for (const { lateAskers } of this.#byChannel.values())
+      refuse(lateAskers.splice(0), plainError('draining').toBody());
   }
 
-  #fail(req: number, { waitingFor, answer }: Query): void {
+  #fail(req: number, { channel, waitingFor, askers, lateAskers }: Query): void {
     this.#queries.delete(req);
+    this.#byChannel.delete(channel);
     const [silent] = waitingFor;
     const error = new HalodError('unavailable', `node ${silent} has not said who reads the channel there; try again`);
-    answer({ ok: false, error: error.toBody() });
+    refuse([...askers, ...lateAskers], error.toBody());
   }
 
-  #finish(req: number, { users, unnamed, anonymous, answer }: Query): void {
+  #finish(req: number, query: Query, now: number): void {
     this.#queries.delete(req);
-    const names = [...users.keys()].sort().slice(0, LIMITS.presenceListedMax);
-    const members = names.map((user) => {
-      const member = users.get(user);
-      return member ? toPresentMember(member) : { user };
-    });
-    answer({ ok: true, value: { members, count: users.size + unnamed, anonymous } });
+    const size = query.fromPeers.reduce((sum, { users, others }) => sum + users.length + others.length, 0);
+    this.#run(this.#answerAskers(query, now), size + query.ownReaders.length);
   }
+
+  *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query, startedAt: number): Work {
+    const own = yield* describeReaders(ownReaders, this.#states);
+    const value = yield* combineReaders([own, ...fromPeers]);
+    const now = Math.max(startedAt, this.#ports.slices.now);
+    const readers = value.count + value.anonymous;
+    const isShared = readers > LIMITS.presenceListedMax;
+    const { sharedPerReaderMs, sharedMaxMs } = PRESENCE_TIMES;
+    if (isShared) this.#shared.set(channel, { value, until: now + Math.min(sharedMaxMs, readers * sharedPerReaderMs) });
+    this.#byChannel.delete(channel);
+    if (!isShared && lateAskers.length > 0) this.#begin(channel, lateAskers, now);
+    for (const answer of isShared ? [...askers, ...lateAskers] : askers) {
+      answer({ ok: true, value });
+      yield value.members.length;
+    }
+  }
+
+  #run(work: Work, readers: number): void {
+    if (readers > READERS_AT_ONCE) this.#ports.slices.add(work);
+    else while (work.next().done !== true);
+  }
+}
+
+function refuse(askers: readonly Asker[], error: ErrorBody): void {
+  for (const answer of askers) answer({ ok: false, error });
 }

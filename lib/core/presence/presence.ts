@@ -6,6 +6,7 @@ import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
+import { isVisibleClient } from './census.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
@@ -16,7 +17,7 @@ import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader, NodeReaders, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -43,7 +44,7 @@ export class ChannelPresence {
     this.#ports = { ...ports, send };
     this.#states = new ReaderStates(() => ports.wallNow());
     this.#rosters = new Rosters(this.#ports);
-    this.#queries = new PresenceQueries(this.#ports, (channel) => this.#describeReaders(channel));
+    this.#queries = new PresenceQueries(this.#ports, this.#states);
     this.#views = new RosterViews(this.#ports, this.#queries);
   }
 
@@ -141,19 +142,6 @@ export class ChannelPresence {
 
   expireQueries(): void {
     this.#queries.expireAll();
-  }
-
-  #describeReaders(channel: string): NodeReaders {
-    const byUser = new Map<string, ClientReader[]>();
-    let anonymous = 0;
-    for (const reader of this.#sessionReaders(channel)) {
-      const { user } = reader.session;
-      const sameUser = byUser.get(user);
-      if (user === '') anonymous++;
-      else if (sameUser === undefined) byUser.set(user, [reader]);
-      else sameUser.push(reader);
-    }
-    return { users: [...byUser].map(([user, readers]) => this.#states.describe(user, readers)), anonymous };
   }
 
   // other nodes
@@ -257,7 +245,7 @@ export class ChannelPresence {
       case 'readers-ask':
         return this.#queries.onAsk(from, m.req, m.channel);
       case 'readers-answer':
-        return this.#queries.onAnswer(from, m);
+        return this.#queries.onAnswer(from, m, now);
       default:
         m satisfies never;
     }
@@ -275,16 +263,11 @@ export class ChannelPresence {
     let local = this.#localReaders.get(channel);
     if (local === undefined) {
       local = new LocalReaders(channel, this.#states, this.#nextVersion);
-      for (const reader of this.#sessionReaders(channel)) local.add(reader);
+      for (const reader of this.#ports.readersOf(channel)) if (isVisibleClient(reader)) local.add(reader);
       this.#localReaders.set(channel, local);
     }
     local.tracker = from;
     local.trackedUntil = now + PRESENCE_TIMES.leaseMs;
     local.syncOwner(version, this.#ports.send);
-  }
-
-  #sessionReaders(channel: string): ClientReader[] {
-    const readers = this.#ports.readersOf(channel).filter((reader): reader is ClientReader => 'session' in reader);
-    return readers.filter(({ session }) => !session.isHidden);
   }
 }

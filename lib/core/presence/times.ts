@@ -22,6 +22,9 @@ export const PRESENCE_TIMES = {
   retryMs: 500,
   /** A question about who reads a channel fails if a live node has not answered after this time. */
   queryMs: 5_000,
+  /** The answer about a room too large to list is given to all who ask for this long per reader, so it costs 2 % of a core. */
+  sharedPerReaderMs: 0.1,
+  sharedMaxMs: 10_000,
   /** The app is told what it may have missed when the table has not changed for this long, so after `settleMs`. */
   repairMs: 3_500,
   /** How often the app gets a snapshot of each slot even if no node has noticed a fault. */

@@ -16,6 +16,10 @@ export interface ClientReader {
 /** The readers of a channel on one node. */
 export interface NodeReaders {
   readonly users: readonly PresentUser[];
+  /** Further users, by name only. */
+  readonly others: readonly string[];
+  /** Number of users beyond these. */
+  readonly unnamed: number;
   readonly anonymous: number;
 }
 

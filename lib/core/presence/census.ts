@@ -1,0 +1,84 @@
+/** Lists and counts the readers of a channel, in steps that `Slices` can run. */
+import { LIMITS } from '../../wire/limits.js';
+import type { PresentUser } from '../../wire/presence.js';
+import type { ReaderStates } from './reader-states.js';
+import { toPresentMember } from './roster-view.js';
+import type { ClientReader, NodeReaders, PresenceResult } from './types.js';
+
+/** Of looking at one reader or name, in the unit of `Slices`. */
+const NAME_COST = 1;
+const NO_LIMITS = { listed: Number.POSITIVE_INFINITY, named: Number.POSITIVE_INFINITY };
+
+/** Leaves out other nodes, the app itself, and polls that do not wait. */
+export function isVisibleClient(reader: object): reader is ClientReader {
+  return 'session' in reader && !(reader as ClientReader).session.isHidden;
+}
+
+/** The first `listed` users are described, those up to `named` are named, and the rest are counted. */
+export function* describeReaders(
+  readers: readonly object[],
+  states: ReaderStates,
+  { listed, named } = NO_LIMITS,
+): Generator<number, NodeReaders> {
+  const byUser = new Map<string, ClientReader[]>();
+  let anonymous = 0;
+  for (const reader of readers) {
+    yield NAME_COST;
+    if (!isVisibleClient(reader)) continue;
+    const { user } = reader.session;
+    const sameUser = byUser.get(user);
+    if (user === '') anonymous++;
+    else if (sameUser === undefined) byUser.set(user, [reader]);
+    else sameUser.push(reader);
+  }
+  const users: PresentUser[] = [];
+  const others: string[] = [];
+  for (const [user, ofUser] of byUser) {
+    yield NAME_COST;
+    if (users.length < listed) users.push(states.describe(user, ofUser));
+    else if (users.length + others.length < named) others.push(user);
+  }
+  return { users, others, unnamed: byUser.size - users.length - others.length, anonymous };
+}
+
+/** A user on several nodes counts once, with the state that was set last. */
+export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number, PresenceResult> {
+  /** null if only the name is known. */
+  const byName = new Map<string, PresentUser | null>();
+  let unnamed = 0;
+  let anonymous = 0;
+  for (const node of nodes) {
+    for (const member of node.users) {
+      const known = byName.get(member.user);
+      if (known === undefined || known === null || known.stateAt < member.stateAt) byName.set(member.user, member);
+      yield NAME_COST;
+    }
+    for (const user of node.others) {
+      if (!byName.has(user)) byName.set(user, null);
+      yield NAME_COST;
+    }
+    unnamed += node.unnamed;
+    anonymous += node.anonymous;
+  }
+  const members = (yield* firstInOrder(byName.keys(), LIMITS.presenceListedMax)).map((user) => {
+    const member = byName.get(user);
+    return member ? toPresentMember(member) : { user };
+  });
+  return { members, count: byName.size + unnamed, anonymous };
+}
+
+/** The first `count` names in alphabetical order. It never sorts more than twice as many at once. */
+function* firstInOrder(names: Iterable<string>, count: number): Generator<number, string[]> {
+  const first: string[] = [];
+  let last: string | undefined;
+  for (const name of names) {
+    if (last === undefined || name < last) first.push(name);
+    const isFull = first.length === 2 * count;
+    if (isFull) {
+      first.sort().length = count;
+      last = first.at(-1);
+    }
+    yield isFull ? count * NAME_COST : NAME_COST;
+  }
+  return first.sort().slice(0, count);
+}
