@@ -22,6 +22,7 @@ import type { PresenceResult } from '../presence/types.js';
 import type { AppendRequest, Entry, Gap } from '../types.js';
 import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
+import { ABANDONED_READ_COST, presenceCost } from './request-costs.js';
 import type { Grants, SessionRequest, SessionSink } from './types.js';
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
@@ -64,7 +65,7 @@ export class SessionReader extends FeedReader {
   }
 
   onEntry(entry: Entry): void {
-    this.session.sink.entry(entry);
+    this.session.sink.entry(entry, this.state !== 'live');
   }
 
   onGap(gap: Gap): void {
@@ -305,6 +306,7 @@ export class Session {
     if (reader === undefined) return;
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
+    if (reader.pendingRead > 0) this.sink.charge?.(ABANDONED_READ_COST);
     this.#ports.presence.detach(reader);
     this.#ports.feeds.detach(reader);
     if (reader === this.#ownReader) this.#ownReader = null;
@@ -328,9 +330,12 @@ export class Session {
 
   #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
     const { ref, channel } = m;
+    // one frame may hold a thousand requests
+    if (this.sink.isInDebt === true) throw plainError('too-many');
     const answer: ResultCallback<PresenceResult> = (result) => {
       if (this.state === 'closed') return;
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      this.sink.charge?.(presenceCost(result.value));
       const { members, count, anonymous } = result.value;
       this.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
     };

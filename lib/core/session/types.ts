@@ -33,13 +33,18 @@ export interface Decisions {
  * core has returned. It must limit its own queue, and close a slow reader with the code `slow`.
  */
 export interface SessionSink {
-  /** The hot path: one message. All readers of a channel get the same object in turn, so they can share its encoding. */
-  entry(entry: Entry): void;
+  /**
+   * The hot path: one message. All readers of a channel get the same object in turn, so they can share its encoding.
+   * `wasMissed`: the client has asked for it by subscribing from an earlier position.
+   */
+  entry(entry: Entry, wasMissed: boolean): void;
   send(message: ServerMessage): void;
   /** The queue has exceeded its limit. Further messages are dropped, and the connection is closed after this turn. */
   readonly full?: boolean;
   /** The client's user or address has sent or received too much, so requests that still wait get an error. */
   readonly isInDebt?: boolean;
+  /** Charges the client's user and address for costly work, as so many messages. */
+  charge?(messages: number): void;
   /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */
   refresh?(): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */

@@ -15,13 +15,16 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
 
 export function sendJson(response: ServerResponse, status: number, json: string): void {
   if (response.headersSent || response.destroyed) return;
-  response.writeHead(status, {
+  writeJsonHead(response, status, json).end(json);
+}
+
+function writeJsonHead(response: ServerResponse, status: number, json: string): ServerResponse {
+  return response.writeHead(status, {
     'content-type': 'application/json; charset=utf-8',
     'content-length': Buffer.byteLength(json),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
   });
-  response.end(json);
 }
 
 export function sendError(response: ServerResponse, error: HalodError): void {
@@ -32,6 +35,26 @@ export function sendError(response: ServerResponse, error: HalodError): void {
   if (error.retry && error.code !== 'order') response.setHeader('retry-after', '1');
   if (error.status === 401) response.setHeader('www-authenticate', 'Bearer');
   sendJson(response, error.status, errorJson(error));
+}
+
+/** How much of a body that is too large is still read and thrown away. */
+const LINGER_MAX = { ms: 2_000, bytes: 32 * 1024 * 1024 } as const;
+
+/**
+ * Answers at once, but only closes the connection when the body has arrived. Closing it with unread data would reset it, and a
+ * sender that is still writing would get EPIPE instead of the answer.
+ */
+export function sendErrorAndLinger(response: ServerResponse, error: HalodError): void {
+  const json = errorJson(error);
+  writeJsonHead(response, error.status, json).write(json);
+  const timer = setTimeout(() => response.end(), LINGER_MAX.ms).unref();
+  response.once('close', () => clearTimeout(timer));
+  let bytes = 0;
+  const discard = (chunk: Buffer): void => {
+    bytes += chunk.length;
+    if (bytes > LINGER_MAX.bytes) response.end();
+  };
+  response.req.on('data', discard).on('end', () => response.end());
 }
 
 export function errorJson(error: HalodError): string {

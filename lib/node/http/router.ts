@@ -2,6 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { historyAnswer } from '../../core/history/history-answer.js';
+import { presenceCost } from '../../core/session/request-costs.js';
 import { historyPlace } from '../../wire/after.js';
 import { HistoryMessage, historyJson } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
@@ -35,7 +36,15 @@ import {
   type Target,
   wholeNumber,
 } from './request.js';
-import { allowOrigin, connectionLimitError, noSuchSocket, sendError, sendJson, sendPreflight } from './respond.js';
+import {
+  allowOrigin,
+  connectionLimitError,
+  noSuchSocket,
+  sendError,
+  sendErrorAndLinger,
+  sendJson,
+  sendPreflight,
+} from './respond.js';
 import { disconnect, kick, type RevocationCall, refresh, revoke } from './revocation-calls.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
@@ -141,9 +150,11 @@ export class Router {
 
   #refuse(response: ServerResponse, refusal: HalodError): void {
     this.#context.stats.httpErrors++;
-    // close the connection instead of reading the rest of a refused body
-    if (!response.req.complete && !response.headersSent) response.setHeader('connection', 'close');
-    sendError(response, refusal);
+    if (response.req.complete || response.headersSent) return sendError(response, refusal);
+    // close the connection instead of reading all the rest of a refused body
+    response.setHeader('connection', 'close');
+    if (refusal.code === 'too-large') sendErrorAndLinger(response, refusal);
+    else sendError(response, refusal);
   }
 
   /** Counts the unread part of this answer towards the memory limit for slow clients. */
@@ -315,6 +326,7 @@ export class Router {
   async #presence(call: Call): Promise<void> {
     const presence = await readPresence(this.#context, await this.#authorizeChannel(call, await this.#admit(call)));
     this.#answer(call, () => JSON.stringify(presence));
+    for (const quota of call.quotas) quota.spend(presenceCost(presence), 0);
   }
 
   async #locate(call: Call): Promise<void> {

@@ -72,9 +72,9 @@ export class Quota {
     return this.spend(0, 0);
   }
 
-  /** Charges bytes sent to a client. A debt only sets `isPausing`, so connections are paused at their next message. */
-  chargeSentBytes(bytes: number): void {
-    const waitMs = this.spend(0, bytes);
+  /** Charges work that was done for a client. A debt only sets `isPausing`, so connections are paused at their next message. */
+  chargeWork(messages: number, bytes: number): void {
+    const waitMs = this.spend(messages, bytes);
     if (waitMs > 0) this.#resumeIn(waitMs);
   }
 

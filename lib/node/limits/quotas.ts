@@ -185,10 +185,10 @@ export class Allowance {
     return addressMs + userMs > 0;
   }
 
-  /** Charges bytes sent to the client, except those that `spend` counts. A debt pauses the connection at its next message. */
-  chargeSentBytes(bytes: number): void {
-    this.#ofAddress?.chargeSentBytes(bytes);
-    this.#ofUser?.chargeSentBytes(bytes);
+  /** Charges work and sent bytes that `spend` does not count. A debt pauses the connection at its next message. */
+  chargeWork(messages: number, bytes: number): void {
+    this.#ofAddress?.chargeWork(messages, bytes);
+    this.#ofUser?.chargeWork(messages, bytes);
   }
 
   release(): void {

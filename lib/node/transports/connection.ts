@@ -66,6 +66,10 @@ export abstract class ClientConnection extends SocketWriter implements Pingable,
     return this.allowance?.isInDebt === true;
   }
 
+  charge(messages: number): void {
+    if (messages > 0) this.allowance?.chargeWork(messages, 0);
+  }
+
   /** Call it when the socket has closed. */
   protected socketClosed(): void {
     this.context.expiry.delete(this);

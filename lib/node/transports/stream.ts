@@ -57,6 +57,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   /** The last entry's position, if it is not in `#positions` yet. It is added when another message needs it. */
   #lastPosition: string | null = null;
   readonly #hasMismatchedPosition: boolean;
+  #hasOpened = false;
   #closed = false;
 
   constructor(response: ServerResponse, request: StreamRequest, allowance: Allowance, context: NodeContext) {
@@ -78,19 +79,23 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     if (request.framing === 'sse') this.push(SSE_START);
     this.#open(request);
     // charge the missed messages, which may be megabytes
-    this.allowance?.chargeSentBytes(this.queuedBytes);
+    this.allowance?.chargeWork(0, this.queuedBytes);
+    this.#hasOpened = true;
   }
 
-  entry(entry: Entry): void {
+  entry(entry: Entry, wasMissed: boolean): void {
     if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
     this.context.stats.deliveries++;
+    const queuedBefore = this.queuedBytes;
     try {
       if (this.#sharesFrames) {
         this.#lastPosition = positionOf(entry);
-        return this.push(frameOf(entry, this.#framing), entry);
+        this.push(frameOf(entry, this.#framing), entry);
+      } else {
+        this.#positions.advance(entry);
+        this.#pushJson('', jsonOf(entry), entry);
       }
-      this.#positions.advance(entry);
-      this.#pushJson('', jsonOf(entry), entry);
+      if (wasMissed && this.#hasOpened) this.allowance?.chargeWork(0, this.queuedBytes - queuedBefore);
     } catch (error) {
       this.onUnexpectedError(error);
     }

@@ -84,11 +84,13 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
 
   // output, called by the session
 
-  entry(entry: Entry): void {
+  entry(entry: Entry, wasMissed: boolean): void {
     if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
     this.context.stats.deliveries++;
     try {
-      this.push(frameOf(entry, this.#framing), entry);
+      const frame = frameOf(entry, this.#framing);
+      this.push(frame, entry);
+      if (wasMissed) this.#chargeAnswer(frame);
     } catch (error) {
       this.onUnexpectedError(error);
     }
@@ -98,14 +100,17 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#closed) return;
     if (message.type === 'subscribed') this.#keepSocket(true);
     try {
-      // `receive` charges the answers that are sent while it reads
-      const isLate = message.type === 'history' && readingFrom !== this;
       const frame = serverFrame(message, this.#framing);
       this.push(frame, message);
-      if (isLate) this.allowance?.chargeSentBytes(payloadOf(frame).length);
+      if (message.type === 'history' || message.type === 'presence') this.#chargeAnswer(frame);
     } catch (error) {
       this.onUnexpectedError(error);
     }
+  }
+
+  #chargeAnswer(frame: ClientFrame): void {
+    // `receive` charges the answers that are sent while it reads
+    if (readingFrom !== this) this.allowance?.chargeWork(0, frame.length);
   }
 
   close(code: number, reason: string): void {
