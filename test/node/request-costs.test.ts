@@ -31,7 +31,7 @@ test('missed messages that come from another node count as bytes of the user', a
   await alice.waitFor('connected');
   alice.send({ type: 'subscribe', channel, after: 'start' });
   await alice.waitFor('message');
-  t.is((await call(node!, '/v1/user?user=alice')).status, 429);
+  t.regex((await call(node!, '/v1/user?user=alice')).body.error.message, /--user-byte-rate is 1000/);
 });
 
 test('a sender that writes all of a huge body before it reads is told the limit', async (t) => {

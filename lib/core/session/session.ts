@@ -22,7 +22,7 @@ import type { PresenceResult } from '../presence/types.js';
 import type { AppendRequest, Entry, Gap } from '../types.js';
 import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
-import { ABANDONED_READ_COST, presenceCost } from './request-costs.js';
+import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
 import type { Grants, SessionRequest, SessionSink } from './types.js';
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
@@ -319,7 +319,7 @@ export class Session {
     const mayContinue = (): boolean => !isGone() && this.sink.isInDebt !== true;
     const answer: ResultCallback<HistoryResult> = (result) => {
       if (isGone()) return;
-      if (this.sink.isInDebt === true) return this.refuse(m, plainError('too-many'));
+      if (this.sink.isInDebt === true) return this.refuse(m, rateError());
       if (!this.#ports.permissions.maySubscribe(this, channel)) return this.refuse(m, plainError('forbidden'));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
       this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
@@ -331,7 +331,7 @@ export class Session {
   #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
     const { ref, channel } = m;
     // one frame may hold a thousand requests
-    if (this.sink.isInDebt === true) throw plainError('too-many');
+    if (this.sink.isInDebt === true) throw rateError();
     const answer: ResultCallback<PresenceResult> = (result) => {
       if (this.state === 'closed') return;
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });

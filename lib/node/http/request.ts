@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { decodeWhole } from '../../config/text.js';
+import { rateError } from '../../core/session/request-costs.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
@@ -155,7 +156,7 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
       bytes += chunk.length;
       if (announced === 0) for (const quota of quotas) quota.spend(0, chunk.length);
       if (bytes > LIMITS.clientFrameBytesMax) refuse(tooLarge());
-      else if (announced === 0 && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(tooMany());
+      else if (announced === 0 && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(rateError());
       else if (first === null) first = chunk;
       else if (more === null) more = [chunk];
       else more.push(chunk);
@@ -197,10 +198,6 @@ function checkMediaType(header: string | undefined): void {
   const type = header.split(';', 1)[0]!.trim().toLowerCase();
   if (type === 'application/json' || type.endsWith('+json') || type === 'application/x-www-form-urlencoded') return;
   throw new HalodError('unsupported-media-type', 'the body must be JSON; set Content-Type: application/json');
-}
-
-function tooMany(): HalodError {
-  return new HalodError('too-many', 'too many messages or bytes a second');
 }
 
 function tooLarge(): HalodError {

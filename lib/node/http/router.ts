@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { historyAnswer } from '../../core/history/history-answer.js';
-import { presenceCost } from '../../core/session/request-costs.js';
+import { presenceCost, rateError } from '../../core/session/request-costs.js';
 import { historyPlace } from '../../wire/after.js';
 import { HistoryMessage, historyJson } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
@@ -236,7 +236,7 @@ export class Router {
    * caller is still within them, because hundreds of requests may have been accepted before the first was answered.
    */
   #answer({ response, quotas }: Call, makeJson: () => string): void {
-    if (areInDebt(quotas)) throw new HalodError('too-many', 'too many bytes a second');
+    if (areInDebt(quotas)) throw rateError();
     const json = makeJson();
     for (const quota of quotas) quota.spend(0, json.length);
     sendJson(response, 200, json);

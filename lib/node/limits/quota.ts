@@ -57,6 +57,20 @@ export class Quota {
     return true;
   }
 
+  /** Names the limit that has made `connect` fail. */
+  connectLimit(of: 'user' | 'address'): string {
+    const { connections, connectRate } = this.#limits;
+    const isCount = connections > 0 && this.#connections >= connections;
+    return isCount ? `--${of}-connections is ${connections}` : `--${of}-connect-rate is ${connectRate}`;
+  }
+
+  /** Names the limit that has caused a debt. */
+  sendLimit(of: 'user' | 'address'): string {
+    const { messageRate, byteRate } = this.#limits;
+    const isBytes = this.#bytes.spend(0, this.#now()) > 0;
+    return isBytes ? `--${of}-byte-rate is ${byteRate}` : `--${of}-message-rate is ${messageRate}`;
+  }
+
   disconnect(): void {
     this.#connections--;
   }

@@ -86,14 +86,16 @@ export class Quotas {
   connect(request: IncomingMessage, kind: 'connection' | 'poll'): Allowance {
     const address = this.#clientAddresses.of(request);
     const quota = this.#byAddress.of(address);
-    if (quota !== null && !quota.connect(kind)) throw this.#refusal('too many connections from this address');
+    if (quota !== null && !quota.connect(kind))
+      throw this.#refusal(`too many connections from this address; ${quota.connectLimit('address')}`);
     return new Allowance(this, address, quota);
   }
 
   /** @throws HalodError `too-many` */
   connectUser(user: string, kind: 'connection' | 'poll'): Quota | null {
     const quota = this.#byUser.of(user);
-    if (quota !== null && !quota.connect(kind)) throw this.#refusal('too many connections of this user');
+    if (quota !== null && !quota.connect(kind))
+      throw this.#refusal(`too many connections of this user; ${quota.connectLimit('user')}`);
     return quota;
   }
 
@@ -113,17 +115,17 @@ export class Quotas {
    * @throws HalodError `too-many`
    */
   chargeAddress(request: IncomingMessage, bytes: number): readonly Quota[] {
-    return this.#charge(this.#byAddress.of(this.#clientAddresses.of(request)), bytes);
+    return this.#charge(this.#byAddress.of(this.#clientAddresses.of(request)), bytes, 'address');
   }
 
   /** Like `chargeAddress`, for the user, once it is known. @throws HalodError `too-many` */
   chargeUser(user: string, bytes: number): readonly Quota[] {
-    return this.#charge(this.#byUser.of(user), bytes);
+    return this.#charge(this.#byUser.of(user), bytes, 'user');
   }
 
-  #charge(quota: Quota | null, bytes: number): readonly Quota[] {
+  #charge(quota: Quota | null, bytes: number, of: 'user' | 'address'): readonly Quota[] {
     if (quota === null) return [];
-    if (quota.debtMs > 0) throw this.#refusal('too many messages or bytes a second');
+    if (quota.debtMs > 0) throw this.#refusal(`too many messages or bytes a second; ${quota.sendLimit(of)}`);
     quota.spend(1, bytes);
     return [quota];
   }
