@@ -10,6 +10,7 @@ import type { Random } from '../random.js';
 import type { Slices } from '../slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
+import { Shares } from './shares.js';
 
 export const MOVE_TIMES = {
   /** How often nodes ask new homes for grants, and new homes answer. */
@@ -22,7 +23,7 @@ export const MOVE_TIMES = {
   sharedAddressDeadlineMs: 3_000,
   /** After this many attempts a session is served where it is, until its home changes. */
   attemptsMax: 3,
-  /** Readers of a crowd move once their node has been above its share for this long, so that a wave of arrivals moves none. */
+  /** Readers of a crowd move once their node has been above its share for this long without growing, so that a wave of arrivals moves none. */
   unevenMs: 1_000,
 } as const;
 
@@ -52,6 +53,8 @@ export class SessionMoves {
   #nextRoundAt = 0;
   /** Since when this node has had more than its share of the clients, with no move under way. */
   #unevenSince = Number.POSITIVE_INFINITY;
+  /** Its sessions at that time. */
+  #unevenSessions = 0;
   /** Sessions to move, by their destination, which is checked again before each move. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
   #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
@@ -129,11 +132,14 @@ export class SessionMoves {
     return user === '' && this.#ports.balance.isCrowd(homeChannel);
   }
 
-  /** True once each time that this node has been far above its share for `unevenMs`. */
+  /** Whether this node has been far above its share for `unevenMs`. */
   #isUneven(now: number): boolean {
     const { balance, sharesAddress } = this.#ports;
     const isAbove = balance.hasCrowds && !sharesAddress && this.isIdle && balance.shares(false).isFarAboveShare;
-    this.#unevenSince = isAbove ? Math.min(this.#unevenSince, now) : Number.POSITIVE_INFINITY;
+    const sessions = this.#ports.sessions().size;
+    const hasGrown = sessions - this.#unevenSessions > Shares.toleranceAt(sessions);
+    if (!isAbove) this.#unevenSince = Number.POSITIVE_INFINITY;
+    else if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenSessions] = [now, sessions];
     return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
   }
 
