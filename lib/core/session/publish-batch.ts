@@ -4,6 +4,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
+import type { Work } from '../slices.js';
 import type { AppendRequest, AppendResult } from '../types.js';
 import { checkMayEnd, senderOf } from './grants.js';
 import type { Grants } from './types.js';
@@ -20,23 +21,22 @@ export interface BatchPorts {
   onAnswered(outcomes: readonly PublishOutcome[]): void;
 }
 
+/** Costs (../slices.ts) of a message that follows one of the same channel, and of any other, whose channel may be new. */
+const SAME_CHANNEL_COST = 2;
+const OTHER_CHANNEL_COST = 20;
+
+/** All at once, because the next frame of a connection must not overtake this one. */
 export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
   const batch = new Batch(items.length, ports);
+  for (let i = 0; i < items.length; i++) batch.publish(i, items[i]!, now);
+}
+
+/** For a request that no other has to follow. */
+export function* publishInSteps(items: readonly PublishItem[], ports: BatchPorts, now: () => number): Work {
+  const batch = new Batch(items.length, ports);
   for (let i = 0; i < items.length; i++) {
-    const item = items[i]!;
-    try {
-      // found while decoding
-      if (item.error !== undefined) throw item.error;
-      checkChannel(item.channel);
-      if (item.id !== undefined) checkId(item.id);
-      if (!ports.mayPublish(item.channel)) throw plainError('forbidden');
-      checkMayEnd(item, ports.grants);
-      const user = senderOf(item, ports.user, ports.grants);
-      const done = (result: AppendResult): void => batch.set(i, outcomeOf(result, item.channel));
-      ports.publish(requestOf(item, user, ports, now, done), now);
-    } catch (error) {
-      batch.set(i, { error: ports.refusalOf(error).toBody() });
-    }
+    if (i > 0) yield items[i]!.channel === items[i - 1]!.channel ? SAME_CHANNEL_COST : OTHER_CHANNEL_COST;
+    batch.publish(i, items[i]!, now());
   }
 }
 
@@ -52,7 +52,24 @@ class Batch {
     if (count === 0) ports.onAnswered([]);
   }
 
-  set(index: number, outcome: PublishOutcome): void {
+  publish(index: number, item: PublishItem, now: number): void {
+    const ports = this.#ports;
+    try {
+      // found while decoding
+      if (item.error !== undefined) throw item.error;
+      checkChannel(item.channel);
+      if (item.id !== undefined) checkId(item.id);
+      if (!ports.mayPublish(item.channel)) throw plainError('forbidden');
+      checkMayEnd(item, ports.grants);
+      const user = senderOf(item, ports.user, ports.grants);
+      const done = (result: AppendResult): void => this.#set(index, outcomeOf(result, item.channel));
+      ports.publish(requestOf(item, user, ports, now, done), now);
+    } catch (error) {
+      this.#set(index, { error: ports.refusalOf(error).toBody() });
+    }
+  }
+
+  #set(index: number, outcome: PublishOutcome): void {
     this.#outcomes[index] = outcome;
     if (--this.#pendingCount === 0) this.#ports.onAnswered(this.#outcomes);
   }

@@ -3,7 +3,8 @@
  * failed. JSON data is passed on as the text that came in.
  */
 import type { ServerResponse } from 'node:http';
-import { type BatchPorts, publishBatch } from '../../core/session/publish-batch.js';
+import { type BatchPorts, publishInSteps } from '../../core/session/publish-batch.js';
+import { COST_PER_TURN } from '../../core/slices.js';
 import type { PublishOutcome } from '../../wire/client.js';
 import { readPublishBody } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
@@ -42,7 +43,10 @@ export async function publish(
     refusalOf: (error) => context.boundary.handleError(error),
     onAnswered: (outcomes) => answer(response, single, outcomes, context.stats),
   };
-  publishBatch(items, ports, context.now());
+  context.core.slices.start(
+    publishInSteps(items, ports, () => context.now()),
+    COST_PER_TURN,
+  );
   context.requestFlush();
 }
 
