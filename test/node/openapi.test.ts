@@ -22,11 +22,11 @@ function differences(value: unknown, schema: Schema, at = ''): string[] {
     if (!Array.isArray(value)) return [`${at}: not a list`];
     return value.flatMap((item, i) => differences(item, items!, `${at}[${i}]`));
   }
-  if (type === 'object') {
+  if (type === 'object' && properties !== undefined) {
     if (typeof value !== 'object' || value === null) return [`${at}: not an object`];
     const missing = required!.filter((name) => !(name in value)).map((name) => `${at}.${name}: missing`);
     const fields = Object.entries(value).flatMap(([name, field]) => {
-      const described = properties![name];
+      const described = properties[name];
       if (described === undefined) return [`${at}.${name}: not described`];
       return differences(field, described, `${at}.${name}`);
     });
@@ -39,8 +39,10 @@ function differences(value: unknown, schema: Schema, at = ''): string[] {
 
 /** A request for each call whose answer is JSON. */
 const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
-  publish: { path: '/v1/publish', body: { channel: 'room', data: 1, id: 'one' } },
+  publish: { path: '/v1/publish', body: { channel: 'room', data: 1, id: 'one', key: 'topic' } },
   history: { path: '/v1/history/room' },
+  state: { path: '/v1/state/room' },
+  stateByQuery: { path: '/v1/state?channel=.' },
   poll: { path: '/v1/poll?channel=room&after=start&wait=0' },
   pollByBody: { path: '/v1/poll', body: { channels: [{ channel: 'room', after: 'start' }], waitMs: 0 } },
   presence: { path: '/v1/presence/room' },

@@ -63,6 +63,11 @@ function list(items: Schema): Schema {
 
 const PACKET = { media: ['application/octet-stream'] } as const;
 const END: Schema = { anyOf: [FLAG, { type: 'string', enum: ['error'] }] };
+const KEY_OR_EDIT = {
+  'key?': { ...TEXT, description: 'data is the value of this key in the state of the channel; null removes the key' },
+  'while?': { const: 'connected', description: 'the key is removed when its sender no longer reads the channel' },
+  'replaces?': { ...TEXT, description: 'the id of the message that this one edits' },
+};
 const MESSAGE = object({
   id: TEXT,
   channel: TEXT,
@@ -77,6 +82,9 @@ const MESSAGE = object({
   'end?': END,
   'delete?': { ...FLAG, description: 'data is the id of a deleted message, or null if all earlier ones are deleted' },
   'erased?': { ...FLAG, description: 'the message was deleted before this reader got to it' },
+  ...KEY_OR_EDIT,
+  'edited?': { ...COUNT, description: 'when the message was last edited' },
+  'version?': { ...TEXT, description: 'of two values of a key, or two edits, the one whose version sorts last counts' },
 });
 const OUTGOING = object({
   channel: TEXT,
@@ -89,6 +97,8 @@ const OUTGOING = object({
   'publisher?': TEXT,
   'seq?': COUNT,
   'ageMs?': { ...COUNT, description: 'time since the first attempt' },
+  ...KEY_OR_EDIT,
+  'ifAbsent?': { ...FLAG, description: 'fail with `exists` if the key has a value' },
 });
 const STORED = object({ id: TEXT, channel: TEXT, position: TEXT, copies: COUNT });
 export const FAILURE = object({ error: object({ code: TEXT, message: TEXT, retry: FLAG }) });
@@ -170,6 +180,19 @@ const CALLS_BY_PATH = {
       position: TEXT,
       gap: FLAG,
       'deleted?': list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
+      'edited?': list(MESSAGE),
+      'more?': { ...FLAG, description: 'another page of the state follows' },
+    }),
+  },
+  state: {
+    method: 'GET',
+    path: '/v1/state/{channel}',
+    summary: 'read the value of each key of a channel; subscribe after the position to miss no change',
+    answer: object({
+      state: { type: 'object', additionalProperties: ANYTHING },
+      'base64?': { ...list(TEXT), description: 'the keys whose values are bytes' },
+      position: TEXT,
+      gap: { ...FLAG, description: 'values may be missing, because the nodes that stored them are gone' },
     }),
   },
   deleteHistory: {
@@ -360,6 +383,7 @@ export const CALLS = {
   ...CALLS_BY_PATH,
   historyByQuery: byQuery(CALLS_BY_PATH.history),
   deleteByQuery: byQuery({ ...CALLS_BY_PATH.deleteHistory, summary: 'delete one message or, without id, all' }, 'id'),
+  stateByQuery: byQuery(CALLS_BY_PATH.state),
   presenceByQuery: byQuery(CALLS_BY_PATH.presence),
   locateByQuery: byQuery(CALLS_BY_PATH.locate),
 } as const;

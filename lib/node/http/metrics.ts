@@ -79,6 +79,7 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_sockets',
   'halod_connections',
   'halod_slots',
+  'halod_keys',
   'halod_members',
   'halod_nodes_wanted',
   'halod_ready',
@@ -129,6 +130,7 @@ export class Metrics {
     );
     const connections = gauge('halod_connections', 'Connections of clients, by transport', ['transport']);
     const slots = gauge('halod_slots', 'Slots that this node owns');
+    const keys = gauge('halod_keys', 'Keys with a value on this node, copies included');
     const members = gauge('halod_members', 'Nodes of the cluster as this node sees them, by state', ['state']);
     const wanted = gauge(
       'halod_nodes_wanted',
@@ -155,6 +157,7 @@ export class Metrics {
       connections.set({ transport: 'socket' }, stats.tunnels);
       const cluster = core.cluster();
       slots.set(cluster.nodes.find((node) => node.id === core.id)?.slots ?? 0);
+      keys.set(core.channels.store.keys.count);
       members.reset();
       for (const node of cluster.nodes) members.inc({ state: node.state });
       wanted.set(cluster.wanted.nodes);

@@ -12,7 +12,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { checkForTypos, checkNames } from '../../wire/nearest.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
-import { readHistory, readPresence } from '../core-queries.js';
+import { readHistory, readPresence, readState } from '../core-queries.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -47,6 +47,7 @@ import {
 } from './respond.js';
 import { disconnect, kick, type RevocationCall, refresh, revoke } from './revocation-calls.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
+import { stateJson } from './state.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
 import { parseSubscriptions } from './subscriptions.js';
 
@@ -101,6 +102,8 @@ export class Router {
       deleteMessage: remove,
       historyByQuery: (call) => this.#history(call),
       deleteByQuery: remove,
+      state: (call) => this.#state(call),
+      stateByQuery: (call) => this.#state(call),
       presenceByQuery: (call) => this.#presence(call),
       locateByQuery: (call) => this.#locate(call),
       presence: (call) => this.#presence(call),
@@ -307,6 +310,14 @@ export class Router {
     // check again, because the client may have been kicked meanwhile
     this.#checkChannel(call, access);
     sendJson(call.response, 200, historyJson(historyAnswer(result, (entry) => new HistoryMessage(entry))));
+  }
+
+  async #state(call: Call): Promise<void> {
+    const access = await this.#admit(call);
+    const json = await stateJson(await readState(this.#context, await this.#authorizeChannel(call, access), call.quotas));
+    // check again, because the client may have been kicked meanwhile
+    this.#checkChannel(call, access);
+    sendJson(call.response, 200, json);
   }
 
   /** Deletes the message whose id follows the channel, or the whole history. */

@@ -1,0 +1,25 @@
+/** The answer to `GET /v1/state/{channel}`. JSON values are passed on as the text that is stored. */
+import { setImmediate } from 'node:timers/promises';
+import type { HistoryResult } from '../../core/api.js';
+import { encodeBase64 } from '../../wire/base64.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { formatPosition } from '../../wire/position.js';
+
+/** The answer is written at once, which blocks the event loop for longer the larger it is. */
+const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
+
+/** @throws HalodError `too-large` */
+export async function stateJson({ entries, position, gap }: HistoryResult): Promise<string> {
+  const base64: string[] = [];
+  let values = '';
+  for (const [i, { key, data }] of entries.entries()) {
+    if (typeof data !== 'string') base64.push(key!);
+    values += `${i === 0 ? '' : ','}${JSON.stringify(key)}:${typeof data === 'string' ? data : `"${encodeBase64(data)}"`}`;
+    if (values.length > ANSWER_BYTES_MAX)
+      throw new HalodError('too-large', 'the state is too large for one answer; read it in pages, from history with after=state');
+    if ((i + 1) % LIMITS.statePageKeys === 0) await setImmediate();
+  }
+  const rest = { ...(base64.length > 0 && { base64 }), position: formatPosition(position), gap };
+  return `{"state":{${values}},${JSON.stringify(rest).slice(1)}`;
+}
