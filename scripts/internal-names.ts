@@ -1,6 +1,7 @@
 /**
  * The names of properties that only the client's own code uses. A minifier cannot know them, and shortening them saves a page
- * 1 kB after gzip. Only names with a capital letter qualify, so the fields of HTTP answers and of exported states never do.
+ * 1 kB after gzip. Only names with a capital letter qualify by themselves, so the fields of HTTP answers and of exported
+ * states never do.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +14,14 @@ const BORDERS = [
 /** Applications call the members of these classes. */
 const PUBLIC_CLASSES = ['client', 'emitter', 'publisher', 'subscription'].map((name) => `lib/client/${name}.ts`);
 const PLATFORM = filesIn('node_modules/typescript/lib').filter((file) => /lib\.(?:es|dom)/.test(file));
+/**
+ * Internal too, although they have no capital letter or occur in one of those files. The client must not use one of them as the
+ * name of a header, a field of JSON, or a property of the platform.
+ */
+const ALSO_INTERNAL = `advance allow avoid avoids chars conn connections core covers deliver disconnect drop emit emitGap expire fail
+  finish greeting handle hasListener isActive item items main manager merge obstacle onDeleted onGap onMembers onState
+  onSubscribed own phase pick publishes reader readers redirects refusal resend sender started tick timeouts tries unanswered
+  waitForRoom window`;
 const COMMENT = /\/\*[\s\S]*?\*\//g;
 /** The declaration of a member of a class, an interface or a constant. */
 const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )*)\w+(?=\??(?:[(:<]| =))/gm;
@@ -20,7 +29,8 @@ const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )
 export function internalNames(): RegExp {
   const reserved = new Set([...matches([...BORDERS, ...PLATFORM], /\w+/g), ...matches(PUBLIC_CLASSES, MEMBER)]);
   const members = matches([...filesIn('lib/client'), 'lib/wire/backlog.ts'], MEMBER);
-  return new RegExp(`^(?:${members.filter((name) => /[A-Z]/.test(name) && !reserved.has(name)).join('|')})$`);
+  const names = members.filter((name) => /[A-Z]/.test(name) && !reserved.has(name));
+  return new RegExp(`^(?:${[...names, ...ALSO_INTERNAL.split(/\s+/)].join('|')})$`);
 }
 
 function filesIn(folder: string): string[] {

@@ -2,7 +2,7 @@
 
 import { nodeUrlOf } from '../config/node-url.js';
 import type { ClusterInfo, NodeInfo } from '../core/api.js';
-import { targetOf } from '../wire/names.js';
+import { targetOf } from '../wire/queries.js';
 import { CommandError, UsageError } from './failure.js';
 
 export interface NodeTarget {

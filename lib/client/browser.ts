@@ -24,7 +24,14 @@ export type { History, HistoryOptions, Presence } from '../wire/queries.js';
 export { slotOf } from '../wire/slot.js';
 export type { Client, ClientEvents } from './client.js';
 export type { ClientGap, ClientState, ExportedState } from './core/ports.js';
-export type { ClientOptions, PresenceState, PublisherOptions, PublishOptions, SubscribeOptions } from './options.js';
+export type {
+  ClientOptions,
+  KeyOptions,
+  PresenceState,
+  PublisherOptions,
+  PublishOptions,
+  SubscribeOptions,
+} from './options.js';
 export type { OutgoingMessage, Publisher } from './publisher.js';
 export type { ByteSocket, ByteSocketEvents } from './socket.js';
 export type { Subscribed, Subscription, SubscriptionEvents } from './subscription.js';

@@ -142,6 +142,8 @@ export class CatchUp {
       this.#deliverIfNew(message);
     }
     for (const deletion of deletions) this.#delete(deletion);
+    // the subscription knows by their versions which of these it already has
+    for (const edit of page.edited ?? []) this.#subscription.deliver(edit);
     // after a gap, the page's position no longer names the logs that are lost
     if (page.gap) this.#reader.onGap(page.position, 'unknown');
     else this.#reader.onPosition(page.position);

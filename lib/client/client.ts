@@ -4,21 +4,23 @@ import { startWithLast } from '../wire/after.js';
 import { gapError, warnUnheard } from '../wire/backlog.js';
 import type { After, PublishedResult, WireMessage } from '../wire/client.js';
 import { type ErrorBody, HalodError } from '../wire/errors.js';
-import { kindOf } from '../wire/message-kind.js';
-import { checkChannel, checkId, checkUser } from '../wire/names.js';
-import { checkState, encodeData } from '../wire/payload.js';
+import { checkChannel, checkUser } from '../wire/names.js';
+import { checkState } from '../wire/payload.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
-import { CLIENT_LIMITS } from './core/limits.js';
+import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
 import type { ClientGap, ClientState, ExportedState, PublishDone } from './core/ports.js';
+import { isRemoval } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
 import {
   type ClientOptions,
   checkTransports,
   connectionOptionsOf,
+  itemOf,
+  type OwnPublishOptions,
   type PresenceState,
   type PublishOptions,
   type SubscribeOptions,
@@ -44,6 +46,8 @@ export interface ClientEvents<T = unknown> {
   error: Error;
 }
 
+const OWN_ID_BYTES = 12;
+
 export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #core: ClientCore;
   readonly #runtime: Runtime;
@@ -54,6 +58,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * received all their messages.
    */
   readonly #ended = new Map<string, SharedChannel>();
+  /** The id and the channel of each recent message with `echo: false`. */
+  readonly #unechoed = new Map<string, true>();
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
   /** Messages of the user's own channel that the application has asked to resume, while it has no listener yet. */
@@ -120,8 +126,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#core.state;
   }
 
+  /** The user as whom the node serves this client; undefined if it is anonymous, or if only the node knows and has not said yet. */
+  get user(): string | undefined {
+    return this.#core.readers.own?.channel.slice(1);
+  }
+
   /**
-   * Resolves once all subscriptions are active, so that they get every message published from then on. With `timeoutMs` it
+   * Resolves once all subscriptions are active, so that they have their `state` and get every later message. With `timeoutMs` it
    * rejects after that time, with the reason why it still waits. The client keeps trying all the same.
    */
   ready({ timeoutMs }: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
@@ -162,12 +173,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         stopReading: () => this.#stopReading(channel),
         setPresence: (state) => this.#setPresence(channel, state),
         listensToGaps: () => this.hasListener('gap'),
+        isForApplication: (message) => this.#isForApplication(message),
         emitGap: (gap) => this.emit('gap', gap),
         onActive: () => this.#settleReadyWaiters(),
       });
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after, isApart) as Subscription<D>;
+    return shared.subscribe(after, isApart, options.state) as Subscription<D>;
   }
 
   /**
@@ -176,10 +188,14 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   publish(channel: string, data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
-      checkChannel(channel);
-      if (options.id !== undefined) checkId(options.id);
+      const item = itemOf(channel, data, options);
+      let { ownId } = options as OwnPublishOptions;
+      if (options.echo === false) {
+        ownId ??= this.#runtime.ports.random.name(OWN_ID_BYTES);
+        remember(this.#unechoed, `${item.id ?? ownId}\n${channel}`, true, CLIENT_LIMITS.unechoedMax);
+      }
       const done: PublishDone = (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome));
-      this.#runtime.run((now) => this.#core.publish(channel, encodeData(data), options.id, done, now, kindOf(options)));
+      this.#runtime.run((now) => this.#core.publish(item, done, now, ownId));
     });
   }
 
@@ -232,7 +248,12 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #deliver(channel: string, message: WireMessage): void {
     const shared = this.#channels.get(channel);
-    if (this.#core.readers.get(channel)?.isOwn && !message.delete) {
+    if (
+      this.#core.readers.get(channel)?.isOwn &&
+      !message.delete &&
+      !message.replaces &&
+      this.#isForApplication(message)
+    ) {
       this.#hasOwnPlace = true;
       this.emit('message', message as WireMessage<T>);
       // an application that reads the channel through a subscription, or not at all, never adds a listener
@@ -243,6 +264,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       }
     }
     shared?.deliver(message);
+  }
+
+  #isForApplication(message: WireMessage): boolean {
+    return !isRemoval(message) && !(this.#unechoed.size > 0 && this.#unechoed.has(`${message.id}\n${message.channel}`));
   }
 
   #onGap(gap: ClientGap, before: After): void {
@@ -288,8 +313,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const isOpen = this.state.state !== 'closed';
     if (shared !== undefined) {
       this.#channels.delete(channel);
-      this.#ended.set(channel, shared);
-      if (this.#ended.size > PUBLIC_LIMITS.channelsPerSession) this.#ended.delete(this.#ended.keys().next().value!);
+      remember(this.#ended, channel, shared, PUBLIC_LIMITS.channelsPerSession);
       // `aborted` means that the publisher ended the channel with an error
       const hasChannelEnded = isOpen && (error === undefined || error.code === 'aborted');
       shared.end(failure, hasChannelEnded, !isOpen || this.hasListener('error'));

@@ -1,6 +1,9 @@
 /** The options of `connect` and `publisher`. */
-import type { ErrorBody } from '../wire/errors.js';
-import { HalodError } from '../wire/errors.js';
+import type { PublishItem } from '../wire/client.js';
+import { type ErrorBody, HalodError } from '../wire/errors.js';
+import { kindOf } from '../wire/message-kind.js';
+import { checkChannel, checkId, checkKey } from '../wire/names.js';
+import { encodeData } from '../wire/payload.js';
 import type { ConnectionOptions, ExportedState } from './core/ports.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
@@ -39,6 +42,8 @@ export interface SubscribeOptions {
   readonly last?: number | undefined;
   /** Also report who reads the channel. An object is this user's state, which others see, such as `{ status: 'online' }`. */
   readonly presence?: boolean | PresenceState | object | undefined;
+  /** Keep the value of each key of the channel in `state`. The subscription begins with them, before its first message. */
+  readonly state?: boolean | undefined;
 }
 
 export type PresenceState = Readonly<Record<string, unknown>>;
@@ -59,6 +64,28 @@ export interface PublishOptions {
    * `error`: they fail instead, with `data` as the reason. The channel then refuses messages until its history has expired.
    */
   readonly end?: boolean | 'error' | undefined;
+  /**
+   * The data becomes the value of this key in the channel's state, and `null` removes the key. With `keep: false` it is no state,
+   * but a slow reader only gets the newest message of each key.
+   */
+  readonly key?: string | undefined;
+  /** With `key`: the key is removed when this user no longer reads the channel. */
+  readonly while?: 'connected' | undefined;
+  /** With `key`: fail with `exists` if the key has a value. Both sides of a split network may accept one, so this is not a lock. */
+  readonly ifAbsent?: boolean | undefined;
+  /** The id of an earlier message of this user. The data replaces its data, and readers get the event `edited`. */
+  readonly replaces?: string | undefined;
+  /** `false`: the listeners and loops of this client do not get the message. It still changes their `state`. */
+  readonly echo?: boolean | undefined;
+}
+
+/** The options of `set` and `remove`. */
+export type KeyOptions = Pick<PublishOptions, 'id' | 'while' | 'ifAbsent' | 'echo'>;
+
+/** For halod's own packages, which must recognise a message that arrives before its result. */
+export interface OwnPublishOptions extends PublishOptions {
+  /** A random id. Unlike `id`, it costs no round trip. */
+  readonly ownId?: string | undefined;
 }
 
 /** Options without a description are as in `ClientOptions`. */
@@ -76,6 +103,18 @@ export interface PublisherOptions {
 /** Its groups are the `s` of a secure scheme, the host, the port and the path. */
 const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
+
+/** A message as the core takes it. The node checks which options go together. @throws HalodError if it is not valid */
+export function itemOf(channel: string, data: unknown, options: PublishOptions): PublishItem {
+  const { id, key, replaces, ifAbsent } = options;
+  checkChannel(channel);
+  if (id !== undefined) checkId(id);
+  if (key !== undefined) checkKey(key);
+  const item = { channel, data: encodeData(data), id, kind: kindOf(options) } as PublishItem;
+  return key || replaces !== undefined || ifAbsent || options.while
+    ? { ...item, key, replaces, ifAbsent, while: options.while }
+    : item;
+}
 
 /** What the core of a client or publisher needs of its options. @throws HalodError `bad-request` */
 export function connectionOptionsOf(urls: string | readonly string[], options: PublisherOptions): ConnectionOptions {

@@ -6,27 +6,15 @@
 import { warnUnheard } from '../wire/backlog.js';
 import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
-import { kindOf } from '../wire/message-kind.js';
-import { checkChannel, checkId } from '../wire/names.js';
-import { encodeData } from '../wire/payload.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
-import { connectionOptionsOf, type PublisherOptions } from './options.js';
+import { connectionOptionsOf, itemOf, type PublisherOptions, type PublishOptions } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
 
-export interface OutgoingMessage {
+export interface OutgoingMessage extends PublishOptions {
   readonly channel: string;
   readonly data: unknown;
-  /**
-   * A channel keeps only one message per id, whichever process publishes it. A message with an id is only sent while no other
-   * message to its channel is in flight, so each one costs a round trip.
-   */
-  readonly id?: string | undefined;
-  /** `false`: the message only goes to current readers, is not stored, and may be lost. */
-  readonly keep?: boolean | undefined;
-  /** `true`: this message ends the channel. `error`: it ends the channel too, and readers get `data` as an error. */
-  readonly end?: boolean | 'error' | undefined;
 }
 
 /** How long to wait for the answer to `GET /v1/cluster`. */
@@ -64,11 +52,7 @@ export class Publisher {
   }
 
   /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
-  publish(
-    channel: string,
-    data: unknown,
-    options: Omit<OutgoingMessage, 'channel' | 'data'> = {},
-  ): Promise<PublishedResult> {
+  publish(channel: string, data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       this.send({ channel, data, ...options }, (outcome) => {
         if ('error' in outcome) reject(new HalodError(outcome.error.code, outcome.error.message));
@@ -100,10 +84,8 @@ export class Publisher {
 
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
   send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
-    const { channel, data, id } = message;
-    checkChannel(channel);
-    if (id !== undefined) checkId(id);
-    this.#runtime.run((now) => this.#core.publish(channel, encodeData(data), id, done, now, kindOf(message)));
+    const item = itemOf(message.channel, message.data, message);
+    this.#runtime.run((now) => this.#core.publish(item, done, now));
   }
 
   /** Unanswered publishes end with an error, so await them first. */

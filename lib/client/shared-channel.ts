@@ -2,6 +2,7 @@
 import type { After, WireMessage } from '../wire/client.js';
 import type { Presence } from '../wire/queries.js';
 import { CatchUp } from './catch-up.js';
+import type { ChannelState } from './channel-state.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import type { ChannelReader } from './core/reader.js';
@@ -16,6 +17,10 @@ export class SharedChannel implements SubscriptionParent {
   readonly #reader: ChannelReader;
   /** Each with a `CatchUp` if it has ever been behind. */
   readonly #subscriptions = new Map<Subscription, CatchUp | undefined>();
+  /** The `state` of the subscriptions that want it, which `#state` fills. */
+  readonly #values = new Map<string, unknown>();
+  #state: ChannelState | undefined;
+  #importing: Promise<void> | undefined;
   #lastSubscribed: Subscribed | undefined;
   /** The client has stopped reading the channel for these subscriptions. Later ones get a new `SharedChannel`. */
   #hasEnded = false;
@@ -26,16 +31,19 @@ export class SharedChannel implements SubscriptionParent {
     this.#reader = calls.core.readers.get(channel)!;
   }
 
-  /** Every subscription knows where it begins. */
+  /** Every subscription knows where it begins, and has the state if it wants it. */
   get isActive(): boolean {
+    if (!this.#state?.isLoaded && this.#withState.length > 0) return false;
     return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
   }
 
   /** The first subscription starts together with the client's reader. A later one, or one that `isApart`, may start elsewhere. */
-  subscribe(after: After | undefined, isApart = false): Subscription {
-    const subscription = new Subscription(this.channel, this, this.#calls, this.#reader);
+  subscribe(after: After | undefined, isApart = false, wantsState = false): Subscription {
+    const values = wantsState ? this.#values : undefined;
+    const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
     const start = this.#subscriptions.size === 0 && !(isApart && after) ? undefined : this.#separateStart(after);
     this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#calls, start));
+    if (wantsState && this.#reader.started) this.#provideState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
     if (start === undefined && subscribed !== undefined && this.#calls.core.isFullySubscribed) {
@@ -45,6 +53,23 @@ export class SharedChannel implements SubscriptionParent {
     const { presence } = this;
     if (presence !== undefined) queueMicrotask(() => subscription.onMembers(UNCHANGED, presence));
     return subscription;
+  }
+
+  get #withState(): Subscription[] {
+    return [...this.#subscriptions.keys()].filter(({ state }) => state === this.#values);
+  }
+
+  /** The client must already get the channel's messages, or it would miss those that follow the state. The code is loaded on use. */
+  #provideState(): void {
+    this.#importing = import('./channel-state.js').then(
+      ({ ChannelState }) => {
+        this.#state ??= new ChannelState(this.channel, this.#calls, this.#values);
+        this.#state.add(this.#withState);
+      },
+      (error: Error) => {
+        for (const subscription of this.#withState) subscription.fail(error);
+      },
+    );
   }
 
   /** Where a later subscription begins; undefined if that is where the client's reader is. */
@@ -60,15 +85,18 @@ export class SharedChannel implements SubscriptionParent {
   // calls from the client
 
   deliver(message: WireMessage): void {
+    this.#state?.onMessage(message);
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).deliver(message);
   }
 
   onGap(gap: ClientGap, before: After): void {
+    this.#state?.load();
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onGap(gap, before);
   }
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
+    if (this.#withState.length > 0) this.#provideState();
     for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);
   }
 
@@ -77,14 +105,18 @@ export class SharedChannel implements SubscriptionParent {
     for (const subscription of this.#subscriptions.keys()) subscription.onMembers(change, presence);
   }
 
-  /** If the channel itself has ended, subscriptions that are catching up still get all its messages first. */
+  /** If the channel itself has ended, subscriptions that are catching up or loading the state still get everything first. */
   end(error: Error | undefined, hasChannelEnded: boolean, isReported?: boolean): void {
     this.#hasEnded = true;
-    for (const [subscription, catchUp] of this.#subscriptions) {
-      const end = (): void => subscription.end(error, isReported);
-      if (hasChannelEnded && catchUp !== undefined) catchUp.onEnd(end);
-      else end();
-    }
+    const endAll = (): void => {
+      for (const [subscription, catchUp] of this.#subscriptions) {
+        const end = (): void => subscription.end(error, isReported);
+        if (hasChannelEnded && catchUp !== undefined) catchUp.onEnd(end);
+        else end();
+      }
+    };
+    if (hasChannelEnded && this.#importing) void this.#importing.then(() => this.#state?.loading).then(endAll);
+    else endAll();
   }
 
   // calls from subscriptions

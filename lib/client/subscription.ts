@@ -7,10 +7,12 @@ import type { After, PresentMember, PublishedResult, WireMessage } from '../wire
 import type { History, HistoryOptions, Presence } from '../wire/queries.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientCore } from './core/core.js';
+import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { type ChannelReader, positionBefore } from './core/reader.js';
+import { withEdit } from './edits.js';
 import { Emitter, type Listener } from './emitter.js';
-import type { PresenceState, PublishOptions } from './options.js';
+import type { KeyOptions, PresenceState, PublishOptions } from './options.js';
 
 export interface Subscribed {
   readonly channel: string;
@@ -21,6 +23,10 @@ export interface Subscribed {
 
 export interface SubscriptionEvents<T = unknown> {
   message: WireMessage<T>;
+  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  edited: WireMessage<T>;
+  /** With the option `state`: the subscription's `state`, once it is known and after each change. */
+  state: ReadonlyMap<string, unknown>;
   /** Messages are missing. If neither this subscription nor the client has a listener, loops throw the error `gap` instead. */
   gap: ClientGap;
   /** A user has joined the channel, left it, or changed their state there. */
@@ -70,6 +76,8 @@ export interface ClientCalls {
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   /** Changes this client's state in the channel. */
   setPresence(state: object): void;
+  /** False for the removal of a key, and for an own message with `echo: false`. */
+  isForApplication(message: WireMessage): boolean;
   /** Whether the client has a listener for the gaps of all channels. */
   readonly listensToGaps: () => boolean;
   /** Lets the client emit a gap that only one subscription has. */
@@ -83,6 +91,8 @@ export interface ClientCalls {
 /** `T` is the type of the data in this channel, which the client does not check. */
 export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> implements AsyncIterable<WireMessage<T>> {
   readonly channel: string;
+  /** With the option `state`: the newest value of each key. It is always the same map, and empty until the values are known. */
+  readonly state: ReadonlyMap<string, unknown>;
   readonly #parent: SubscriptionParent;
   readonly #calls: ClientCalls;
   /** Knows which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
@@ -92,6 +102,10 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   readonly #backlogs = new Set<Backlog<T>>();
   /** Messages that arrive while there is neither a listener nor an iterator. */
   #unclaimed: Backlog<T> | undefined;
+  /** What arrives before the state is known. */
+  #held: Backlog<T> | undefined;
+  /** By id and user: the newest version of each recently edited message. */
+  readonly #versions = new Map<string, string>();
   /** An iterator has too many unread messages. */
   #isFull = false;
   /** Resolves `waitForRoom`. */
@@ -101,12 +115,20 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   #isClosed = false;
   #error: Error | undefined;
 
-  constructor(channel: string, parent: SubscriptionParent, calls: ClientCalls, reader: ChannelReader) {
+  constructor(
+    channel: string,
+    parent: SubscriptionParent,
+    calls: ClientCalls,
+    reader: ChannelReader,
+    state?: ReadonlyMap<string, unknown>,
+  ) {
     super();
     this.channel = channel;
     this.#parent = parent;
     this.#calls = calls;
     this.reader = reader;
+    this.state = state ?? new Map();
+    this.#held = state && this.#newBacklog();
   }
 
   /**
@@ -137,6 +159,16 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   publish(data: T, options?: PublishOptions): Promise<PublishedResult> {
     return this.#calls.client.publish(this.channel, data, options);
+  }
+
+  /** Gives a key of the channel's state this value. `state` changes when the message arrives, which may be after the result. */
+  set(key: string, value: unknown, options?: KeyOptions): Promise<PublishedResult> {
+    // without a key it would be an ordinary message, but an empty one is refused
+    return this.publish(value as T, { ...options, key: key ?? '' });
+  }
+
+  remove(key: string, options?: Pick<KeyOptions, 'id'>): Promise<PublishedResult> {
+    return this.set(key, null, options);
   }
 
   /** With `before: oldest` it also moves `oldest` back, so that the next call returns the page before this one. */
@@ -186,24 +218,68 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   deliver(message: WireMessage<T>): void {
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
-    this.#oldest ??= message.position;
-    if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
-    if (this.#unclaimed === undefined) this.emit('message', message);
-    for (const backlog of this.#backlogs) {
-      backlog.push({ message });
-      if (!backlog.isFull || this.#isFull) continue;
-      this.#isFull = true;
-      this.#parent.onFull(this);
-    }
+    if (!this.#calls.isForApplication(message)) return;
+    if (this.#held === undefined) this.#pass(message);
+    else this.#push(this.#held, message);
   }
 
   onDeleted(id: string | null, position: string): void {
-    for (const backlog of this.#backlogs) backlog.delete(id);
+    for (const backlog of this.#queues) backlog.delete(id);
     this.emit('deleted', { channel: this.channel, id, position });
   }
 
   /** `before` is the position before the missing messages. */
   onGap(gap: ClientGap, before: After): void {
+    if (this.#held === undefined) this.#passGap(gap, before);
+    else this.#held.push({ gap, before });
+  }
+
+  /** The state has changed, or is known for the first time. */
+  onState(): void {
+    if (!this.#isClosed) this.emit('state', this.state);
+    while (this.#held !== undefined && !this.#isClosed) {
+      const next = this.#held.shift();
+      if (next === undefined) this.#held = undefined;
+      else if (next.gap) this.#passGap(next.gap, next.before);
+      else this.#pass(next.message);
+    }
+  }
+
+  #pass(message: WireMessage<T>): void {
+    if (message.replaces !== undefined) return this.#onEdit({ ...message, id: message.replaces });
+    // the history shows a message with its newest data, so earlier edits are outdated
+    if (message.edited) this.#isNewVersion(message);
+    this.#oldest ??= message.position;
+    if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
+    if (this.#unclaimed === undefined) this.emit('message', message);
+    for (const backlog of this.#backlogs) this.#push(backlog, message);
+  }
+
+  #push(backlog: Backlog<T>, message: WireMessage<T>): void {
+    backlog.push({ message });
+    if (!backlog.isFull || this.#isFull) return;
+    this.#isFull = true;
+    this.#parent.onFull(this);
+  }
+
+  #onEdit(edit: WireMessage<T>): void {
+    if (!this.#isNewVersion(edit)) return;
+    // the application cannot apply the edit to a message that it has not read yet
+    for (const { items } of this.#backlogs) {
+      for (const item of items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
+    }
+    this.emit('edited', edit);
+  }
+
+  /** Notes the version of an edited message. After a split of the network, an older one may arrive later. */
+  #isNewVersion({ id, user, version = '' }: WireMessage): boolean {
+    const name = `${id}\n${user ?? ''}`;
+    if (version <= (this.#versions.get(name) ?? '')) return false;
+    remember(this.#versions, name, version, CLIENT_LIMITS.versionsMax);
+    return true;
+  }
+
+  #passGap(gap: ClientGap, before: After): void {
     if (this.#emitGap(gap)) return;
     if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
     if (this.#backlogs.size === 0) warnUnheard(gapError(gap));
@@ -225,7 +301,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     this.emit('subscribed', event);
   }
 
-  /** Called by `CatchUp` if the history cannot be read. */
+  /** The history or the state cannot be read. */
   fail(error: Error): void {
     if (!this.#isClosed) this.#parent.endSubscription(this, error);
   }
@@ -266,10 +342,14 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** What the slowest iterator has not returned yet. */
   get #unread(): readonly Unread<T>[] {
-    return [...this.#backlogs].reduce(
+    return this.#queues.reduce(
       (longest, { items }) => (items.length > longest.length ? items : longest),
       [] as readonly Unread<T>[],
     );
+  }
+
+  get #queues(): Backlog<T>[] {
+    return this.#held ? [...this.#backlogs, this.#held] : [...this.#backlogs];
   }
 
   /** The next message has somewhere to go: to a listener, an iterator or `#unclaimed`. */
@@ -278,6 +358,12 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   #addBacklog(items?: readonly Unread<T>[]): Backlog<T> {
+    const backlog = this.#newBacklog(items);
+    this.#backlogs.add(backlog);
+    return backlog;
+  }
+
+  #newBacklog(items?: readonly Unread<T>[]): Backlog<T> {
     const onLeft = (): void => {
       // keep what the loop has not read for the next listener or iterator
       if (this.#backlogs.delete(backlog) && !this.#hasReceiver) this.#unclaimed = this.#addBacklog(backlog.items);
@@ -285,7 +371,6 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     };
     const parent = { onLeft, onRoom: () => this.#checkRoom(), emitGap: (gap: ClientGap) => this.#emitGap(gap) };
     const backlog: Backlog<T> = new Backlog(parent, items);
-    this.#backlogs.add(backlog);
     return backlog;
   }
 
@@ -306,7 +391,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   #checkRoom(): void {
     if (!this.#isFull) return;
-    for (const { hasRoom } of this.#backlogs) if (!hasRoom) return;
+    for (const { hasRoom } of this.#queues) if (!hasRoom) return;
     this.#isFull = false;
     this.#onRoom?.();
   }

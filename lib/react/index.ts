@@ -15,8 +15,10 @@ import {
   useSyncExternalStore,
 } from 'react';
 import type { Client, ClientOptions, Message, Presence, PresenceState, Subscription } from '../client/index.js';
-import type { ChannelView, ViewOptions } from './viewed-channel.js';
+import type { View, ViewSource, ViewStatus } from './view.js';
+import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
+import { type StateView, ViewedState } from './viewed-state.js';
 
 const NO_READERS: Presence = { users: [], count: 0, members: [], anonymous: 0 };
 
@@ -42,8 +44,13 @@ export function HalodProvider({ client, url = '/halod', children, ...options }: 
 
 /** The messages of a channel as they arrive, with functions that publish and that load older messages. */
 export function useChannel<T = unknown>(channel: string, options: ViewOptions = {}): ChannelView<T> {
-  const { listen, snapshot, initial } = useChannels().channel(channel, options);
-  return useSyncExternalStore(listen, snapshot, () => initial) as ChannelView<T>;
+  const create = (source: ViewSource): ViewedChannel => new ViewedChannel(source, options);
+  return useView(useChannels().view([channel, options.last, options.after], create)) as ChannelView<T>;
+}
+
+/** The newest value of each key of a channel, with functions that set and remove keys. `V` is the type of the values. */
+export function useChannelState<V = unknown>(channel: string): StateView<V> {
+  return useView(useChannels().view([channel], (source) => new ViewedState(source))) as StateView<V>;
 }
 
 /** Calls `onMessage` for each message from now on, including those with `keep: false`, which are not stored. */
@@ -95,10 +102,15 @@ export function usePresence<S extends PresenceState | object = PresenceState>(
   return present as SharedPresence<S>;
 }
 
+function useView<Shown extends ViewStatus>({ listen, snapshot, initial }: View<Shown>): Shown {
+  return useSyncExternalStore(listen, snapshot, () => initial);
+}
+
 function useChannels(): ViewedChannels {
   const channels = useContext(Context);
   if (channels === undefined) throw new Error('this component must be inside <HalodProvider>');
   return channels;
 }
 
-export type { ChannelView, ViewOptions } from './viewed-channel.js';
+export type { ChannelView, ShownMessage, ViewOptions } from './viewed-channel.js';
+export type { StateView } from './viewed-state.js';

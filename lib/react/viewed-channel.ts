@@ -1,5 +1,8 @@
 /** The list of messages of one channel, shared by all components that show it. */
-import type { Client, Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
+import { withEdit } from '../client/edits.js';
+import type { Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
+import type { OwnPublishOptions } from '../client/options.js';
+import { View, type ViewSource, type ViewStatus } from './view.js';
 
 /** Maximum length of the list. Above it the oldest messages are removed; `loadOlder` can load them again. */
 const MESSAGES_MAX = 10_000;
@@ -11,137 +14,142 @@ export interface ViewOptions {
   readonly after?: string | undefined;
 }
 
-export interface ChannelView<T = unknown> {
-  /** In the channel's order, the newest last. Messages with `keep: false` are not in the list; use `useMessages` for them. */
-  readonly messages: readonly Message<T>[];
-  /** `closed`: no more messages follow, because the channel has ended or because of `error`, such as missing access. */
-  readonly status: 'connecting' | 'connected' | 'closed';
-  readonly error?: Error;
+export interface ShownMessage<T = unknown> extends Message<T> {
+  /** This page has published it, and the nodes have not stored it yet. Until then its `position` is ''. */
+  readonly pending?: true;
+}
+
+export interface ChannelView<T = unknown> extends ViewStatus {
+  /**
+   * In the channel's order, the newest last, each with its newest data, and then the pending ones. Messages with a key are for
+   * `useChannelState`, and those with `keep: false` for `useMessages`.
+   */
+  readonly messages: readonly ShownMessage<T>[];
   /** Messages are missing from the list, because the nodes no longer had them when this client came back. */
   readonly gap?: true;
-  /** Resolves once enough nodes have stored the message. */
+  /** Shows the message at once. Resolves once enough nodes have stored it; if it rejects, the message leaves the list. */
   readonly publish: (data: T, options?: PublishOptions) => Promise<PublishedResult>;
   /** Adds older messages at the front. Resolves with false once there are no more. */
   readonly loadOlder: (limit?: number) => Promise<boolean>;
 }
 
-export class ViewedChannel {
-  /** The view before anything has arrived, which is also what a server renders. */
-  readonly initial: ChannelView;
-  #view: ChannelView;
-  readonly #channel: string;
+export class ViewedChannel extends View<ChannelView> {
+  readonly initial: ChannelView = {
+    messages: [],
+    status: 'connecting',
+    publish: (data, options) => this.#publish(data, options),
+    loadOlder: (limit = 50) => {
+      this.#loading ??= this.#loadOlder(limit).finally(() => {
+        this.#loading = undefined;
+        this.#recentEdits = [];
+      });
+      return this.#loading;
+    },
+  };
   readonly #options: ViewOptions;
-  readonly #client: () => Client;
-  readonly #onShownChange: (isShown: boolean) => void;
-  readonly #listeners = new Set<() => void>();
-  #subscription: Subscription | undefined;
-  /** Where to continue when the channel is shown again. */
-  #position: string | undefined;
-  /** Messages of this turn of the event loop that are not in the view yet. */
-  #arrived: Message[] = [];
+  /** The messages that the nodes have stored. */
+  #stored: Message[] = [];
+  /** By id, in the order in which they were published. */
+  readonly #pending = new Map<string, ShownMessage>();
+  /** Ids of own messages that are in `#stored` by their result. When one arrives, it moves to its true place. */
+  readonly #unplaced = new Set<string>();
+  /** Where `loadOlder` continues. Its last page may have begun with messages that are not shown. */
+  #olderThan: string | undefined;
+  /** Edits that have arrived during `loadOlder`, which its page may lack. */
+  #recentEdits: Message[] = [];
   #loading: Promise<boolean> | undefined;
   /** Ids of messages that `loadOlder` put into an empty list. If the subscription delivers them too, they are skipped. */
   #preloadedIds = new Set<string>();
 
-  constructor(channel: string, options: ViewOptions, client: () => Client, onShownChange: (isShown: boolean) => void) {
-    this.#channel = channel;
+  constructor(source: ViewSource, options: ViewOptions) {
+    super(source);
     this.#options = options;
-    this.#client = client;
-    this.#onShownChange = onShownChange;
-    this.initial = {
-      messages: [],
-      status: 'connecting',
-      publish: (data, publishOptions) => client().publish(channel, data, publishOptions),
-      loadOlder: (limit = 50) => {
-        this.#loading ??= this.#loadOlder(limit).finally(() => {
-          this.#loading = undefined;
-        });
-        return this.#loading;
-      },
-    };
-    this.#view = this.initial;
   }
 
-  readonly snapshot = (): ChannelView => this.#view;
-
-  readonly listen = (listener: () => void): (() => void) => {
-    this.#listeners.add(listener);
-    this.#onShownChange(true);
-    if (this.#subscription === undefined) this.#open();
-    return () => {
-      this.#listeners.delete(listener);
-      // not immediately, because StrictMode and hot reload unmount and mount again in the same turn
-      setTimeout(() => this.#listeners.size === 0 && this.#close());
-    };
-  };
-
-  #open(): void {
-    const client = this.#client();
-    const start = this.#position === undefined ? this.#options : { after: this.#position };
-    const subscription = client.subscribe(this.#channel, start);
-    this.#subscription = subscription;
-    const onState = (): void => {
-      if (client.state.state === 'connecting') this.#set({ status: 'connecting' });
-    };
-    client.on('state', onState);
-    subscription
+  protected subscribe(after: string | undefined): Subscription {
+    return this.source
+      .client()
+      .subscribe(this.source.channel, after === undefined ? this.#options : { after })
       .on('message', (message) => this.#onMessage(message))
+      .on('edited', (edit) => this.#onEdited(edit))
       .on('deleted', ({ id }) => this.#onDeleted(id))
-      .on('subscribed', () => this.#set({ status: 'connected' }))
-      .on('gap', () => this.#set({ gap: true }))
-      .on('error', (error) => this.#set({ error }))
-      .on('close', () => {
-        client.off('state', onState);
-        if (this.#subscription === subscription) this.#set({ status: 'closed' });
-      });
+      .on('subscribed', () => this.set({ status: 'connected' }))
+      .on('gap', () => this.set({ gap: true }));
   }
 
-  #close(): void {
-    this.#onShownChange(false);
-    const subscription = this.#subscription;
-    if (subscription === undefined) return;
-    this.#subscription = undefined;
-    this.#position = subscription.position;
-    subscription.close();
+  async #publish(data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
+    const client = this.source.client();
+    const { id = randomId(), keep, key, replaces, end, echo } = options;
+    const isListed = keep !== false && echo !== false && !key && !replaces && !end;
+    const isShown =
+      options.id !== undefined && (this.#pending.has(id) || this.#stored.some((other) => other.id === id));
+    if (!isListed || isShown) return client.publish(this.source.channel, data, options);
+    const { user } = client;
+    const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
+    this.#pending.set(id, { ...message, pending: true });
+    this.render();
+    try {
+      const result = await client.publish(this.source.channel, data, { ...options, ownId: id } as OwnPublishOptions);
+      if (this.#pending.has(id)) {
+        this.#unplaced.add(id);
+        this.#stored.push({ ...message, position: result.position });
+      }
+      return result;
+    } finally {
+      if (this.#pending.delete(id)) this.render();
+    }
   }
 
   #onMessage(message: Message): void {
-    if (message.keep === false || this.#preloadedIds.delete(message.id)) return;
-    // render all messages of one turn together
-    if (this.#arrived.push(message) > 1) return;
-    queueMicrotask(() => {
-      const messages = [...this.#view.messages, ...this.#arrived];
-      this.#arrived = [];
-      this.#set({ messages: messages.slice(-MESSAGES_MAX) });
-    });
+    const { id } = message;
+    if (message.keep === false || message.key !== undefined || this.#preloadedIds.delete(id)) return;
+    this.#pending.delete(id);
+    if (this.#unplaced.delete(id)) this.#stored = this.#stored.filter((other) => other.id !== id);
+    if (this.#stored.push(message) > MESSAGES_MAX) {
+      this.#stored.splice(0, this.#stored.length - MESSAGES_MAX);
+      this.#olderThan = undefined;
+    }
+    this.renderSoon();
+  }
+
+  #onEdited(edit: Message): void {
+    if (this.#loading) this.#recentEdits.push(edit);
+    this.#stored = this.#stored.map((message) => withEdit(message, edit));
+    this.renderSoon();
   }
 
   /** `id` is null if all messages so far were deleted. */
   #onDeleted(id: string | null): void {
-    const isKept = (message: Message): boolean => id !== null && message.id !== id;
-    this.#arrived = this.#arrived.filter(isKept);
+    this.#stored = this.#stored.filter((message) => id !== null && message.id !== id);
+    if (id !== null) this.#pending.delete(id);
     // new messages may have the ids of earlier ones
-    if (id === null) this.#preloadedIds.clear();
-    this.#set({ messages: this.#view.messages.filter(isKept) });
+    else this.#preloadedIds.clear();
+    this.render();
+  }
+
+  protected render(): void {
+    this.set({ messages: [...this.#stored, ...this.#pending.values()] });
   }
 
   async #loadOlder(limit: number): Promise<boolean> {
-    const before = this.#view.messages[0]?.position;
-    const { messages } = await this.#client().history(this.#channel, { before, limit });
-    const shownIds = new Set(this.#view.messages.map(({ id }) => id));
-    const older = messages.filter(({ id }) => !shownIds.has(id));
+    const before = this.#olderThan ?? this.#stored[0]?.position;
+    const { messages } = await this.source.client().history(this.source.channel, { before, limit });
+    const shownIds = new Set([...this.#stored.map(({ id }) => id), ...this.#pending.keys()]);
+    const older = messages.filter(({ id, key }) => key === undefined && !shownIds.has(id));
     if (before === undefined) this.#preloadedIds = new Set(older.map(({ id }) => id));
-    this.#set({ messages: [...older, ...this.#view.messages] });
+    this.#olderThan = messages[0]?.position ?? this.#olderThan;
+    this.#stored = [...older.map((message) => this.#recentEdits.reduce(withEdit, message)), ...this.#stored];
+    this.render();
     if (messages.length === limit) return true;
     // with large messages a node returns fewer than `limit`
     const oldest = messages[0]?.position;
     if (oldest === undefined) return false;
-    const rest = await this.#client().history(this.#channel, { before: oldest, limit: 1 });
+    const rest = await this.source.client().history(this.source.channel, { before: oldest, limit: 1 });
     return rest.messages.length > 0;
   }
+}
 
-  #set(change: Partial<ChannelView>): void {
-    this.#view = { ...this.#view, ...change };
-    for (const listener of this.#listeners) listener();
-  }
+/** It has to be unique, but need not be secret, and React Native has no `crypto`. */
+function randomId(): string {
+  return [Date.now(), Math.random() * 2 ** 52].map((part) => Math.floor(part).toString(36)).join('-');
 }

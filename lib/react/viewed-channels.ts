@@ -1,11 +1,11 @@
 /** The client of a `HalodProvider`, and the channels that its components show. */
 import type { Client } from '../client/index.js';
-import { ViewedChannel, type ViewOptions } from './viewed-channel.js';
+import type { View, ViewSource, ViewStatus } from './view.js';
 
 export class ViewedChannels {
   /** undefined if the app passed a client, which only the app closes. */
   readonly #connect: (() => Client) | undefined;
-  readonly #channels = new Map<string, ViewedChannel>();
+  readonly #views = new Map<string, View<ViewStatus>>();
   #client: Client | undefined;
   /** 1 while the provider is mounted. */
   #mounts = 0;
@@ -21,16 +21,17 @@ export class ViewedChannels {
     return this.#client;
   };
 
-  channel(name: string, options: ViewOptions): ViewedChannel {
-    const key = JSON.stringify([name, options.last, options.after]);
-    const existing = this.#channels.get(key);
-    if (existing !== undefined) return existing;
-    const channel = new ViewedChannel(name, options, this.client, (isShown) => {
-      if (isShown) this.#channels.set(key, channel);
-      else this.#channels.delete(key);
-    });
-    this.#channels.set(key, channel);
-    return channel;
+  /** Components that ask with the same `request` share a view. */
+  view<V extends View<ViewStatus>>(request: [channel: string, ...unknown[]], create: (source: ViewSource) => V): V {
+    const key = JSON.stringify(request);
+    const onShownChange = (isShown: boolean): void => {
+      if (isShown) this.#views.set(key, view);
+      else this.#views.delete(key);
+    };
+    const view =
+      (this.#views.get(key) as V | undefined) ?? create({ channel: request[0], client: this.client, onShownChange });
+    this.#views.set(key, view);
+    return view;
   }
 
   /**

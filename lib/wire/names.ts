@@ -10,7 +10,6 @@ export const PUBLISHER_NAME = /^[A-Za-z0-9_-]{8,32}$/;
 
 /** With the flag `u`, a whole surrogate pair is one character outside these ranges. */
 const PRINTABLE = /^[ -~\xa0-\ud7ff\ue000-\u{10ffff}]+$/u;
-const DOT_SEGMENT = /(?:^|\/)\.\.?(?:\/|$)/;
 
 /** @throws HalodError `bad-channel` */
 export function checkChannel(channel: unknown): asserts channel is string {
@@ -55,16 +54,4 @@ export function isLongerThan(text: string, bytesMax: number): boolean {
     bytes += unit < 0x80 ? 1 : unit < 0x800 || unit >> 11 === 0x1b ? 2 : 3;
   }
   return bytes > bytesMax;
-}
-
-/**
- * The path of an HTTP call about a channel, or one of its messages, and the query that goes with it. The names go into the query
- * if they contain `.` or `..` as a segment, which URL parsers and proxies would remove from a path, even if it is percent-encoded.
- */
-export function targetOf(call: string, channel: string, id?: string): { path: string; query: [string, string][] } {
-  const query: [string, string][] = [['channel', channel]];
-  if (id !== undefined) query.push(['id', id]);
-  const names = query.map(([, name]) => name);
-  if (names.some((name) => DOT_SEGMENT.test(name))) return { path: `/v1/${call}`, query };
-  return { path: `/v1/${call}/${names.map(encodeURIComponent).join('/')}`, query: [] };
 }

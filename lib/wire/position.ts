@@ -1,9 +1,7 @@
 /**
  * Where a reader is in a channel: for each log, the number `s` of the last entry it has. Old logs need not be named (`readUpTo`).
  * To clients it is an opaque string, safe in URLs, headers and SSE ids: `1~<log>.<s in base 36>[~<log>.<s>]…`, where the 1
- * stands for this format. For a stream of several channels it is `1!<hash of the channel list>!<vector>!<vector>…`, where each
- * vector is the part after `1~` of one channel's position, in the order of the sorted channels. Positions need no signature,
- * because a forged one only changes which messages its own client gets.
+ * stands for this format. Positions need no signature, because a forged one only changes which messages its own client gets.
  */
 import { HalodError } from './errors.js';
 import type { LogId } from './ids.js';
@@ -111,31 +109,6 @@ function parseItem(text: string): { readonly log: LogId; readonly s: number } {
   return { log: match[1] as LogId, s: Number.parseInt(match[2]!, 36) };
 }
 
-/** The position of a stream of several channels; one channel alone is written as its plain position. */
-export function formatStreamPosition(channels: readonly string[], positionOf: (channel: string) => Position): string {
-  const sorted = [...channels].sort();
-  const vectors = sorted.map((channel) => formatVector(positionOf(channel)));
-  return formatStreamVectors(sorted, vectors);
-}
-
-/** The same, from each channel's position without its `1~`, in the order of `sorted`. */
-export function formatStreamVectors(sorted: readonly string[], vectors: readonly string[]): string {
-  return sorted.length === 1 ? `1~${vectors[0]!}` : `1!${hashList(sorted)}!${vectors.join('!')}`;
-}
-
-/**
- * Positions by channel; undefined if the text belongs to another list of channels.
- * @throws HalodError `bad-position`
- */
-export function parseStreamPosition(text: string, channels: readonly string[]): Map<string, Position> | undefined {
-  checkGrammar(text);
-  const sorted = [...channels].sort();
-  if (text[1] === '~') return sorted.length === 1 ? new Map([[sorted[0]!, parsePosition(text)]]) : undefined;
-  const [, hash, ...vectors] = text.split('!');
-  if (hash !== hashList(sorted) || vectors.length !== sorted.length) return undefined;
-  return new Map(sorted.map((channel, i) => [channel, parseVector(vectors[i]!)]));
-}
-
 /** The lowest position that covers both. */
 export function mergePositions(a: Position, b: Position): Position {
   if (a.size === 0) return b;
@@ -164,17 +137,17 @@ export function intersectPositions(a: Position, b: Position): Position {
   return common;
 }
 
-function checkGrammar(text: string): void {
+export function checkGrammar(text: string): void {
   if (text.length > PUBLIC_LIMITS.positionBytesMax || !GRAMMAR.test(text)) throw invalidPosition();
 }
 
-function formatVector(position: Position): string {
+export function formatVector(position: Position): string {
   let text = '';
   for (const [log, s] of position) text += `${text === '' ? '' : '~'}${log}.${s.toString(36)}`;
   return text;
 }
 
-function parseVector(text: string): Position {
+export function parseVector(text: string): Position {
   if (text === '') return EMPTY_POSITION;
   const items = text.split('~');
   if (items.length > PUBLIC_LIMITS.positionLogsMax) throw invalidPosition();
@@ -185,13 +158,6 @@ function parseVector(text: string): Position {
     position.set(log, s);
   }
   return position;
-}
-
-/** The last five digits in base 36 of a 32-bit FNV-1a hash. They only tell different lists of channels apart. */
-function hashList(sorted: readonly string[]): string {
-  let hash = 0x811c9dc5;
-  for (const char of sorted.join('\n')) hash = Math.imul(hash ^ char.codePointAt(0)!, 0x01000193) >>> 0;
-  return hash.toString(36).padStart(7, '0').slice(-5);
 }
 
 function invalidPosition(): HalodError {

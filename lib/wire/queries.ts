@@ -39,3 +39,17 @@ export interface Presence {
   /** Readers without a user. */
   readonly anonymous: number;
 }
+
+const DOT_SEGMENT = /(?:^|\/)\.\.?(?:\/|$)/;
+
+/**
+ * The path of an HTTP call about a channel, or one of its messages, and the query that goes with it. The names go into the query
+ * if they contain `.` or `..` as a segment, which URL parsers and proxies would remove from a path, even if it is percent-encoded.
+ */
+export function targetOf(call: string, channel: string, id?: string): { path: string; query: [string, string][] } {
+  const query: [string, string][] = [['channel', channel]];
+  if (id !== undefined) query.push(['id', id]);
+  const names = query.map(([, name]) => name);
+  if (names.some((name) => DOT_SEGMENT.test(name))) return { path: `/v1/${call}`, query };
+  return { path: `/v1/${call}/${names.map(encodeURIComponent).join('/')}`, query: [] };
+}

@@ -30,7 +30,12 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     return page;
   };
   const readers = new Map([['log', new ChannelReader('log', 'now')]]);
-  const parent = { client: { history }, core: { readers, isFullySubscribed: false }, onActive: () => undefined };
+  const parent = {
+    client: { history },
+    core: { readers, isFullySubscribed: false },
+    onActive: () => undefined,
+    isForApplication: () => true,
+  };
   const channel = new SharedChannel('log', parent as unknown as ClientCalls);
   channel.subscribe('now');
   const loop = channel.subscribe('start')[Symbol.asyncIterator]();

@@ -111,7 +111,7 @@ class PublisherScript implements PublisherPorts {
 
   publish(channel: string): { outcome: PublishOutcome | undefined } {
     const result: { outcome: PublishOutcome | undefined } = { outcome: undefined };
-    this.core.publish(channel, '1', undefined, (outcome) => (result.outcome = outcome), this.now);
+    this.core.publish({ channel, data: '1' }, (outcome) => (result.outcome = outcome), this.now);
     this.flush();
     return result;
   }

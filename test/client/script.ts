@@ -20,6 +20,7 @@ import type {
   WireMessage,
 } from '../../lib/wire/client.js';
 import { CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/wire/errors.js';
+import type { TaggedFields } from '../../lib/wire/tagged-fields.js';
 
 /** Random numbers that are the same for the same seed (Mulberry32). */
 export function seededRandom(seed: number): ClientRandom {
@@ -193,13 +194,13 @@ export class ScriptedClient implements ClientPorts {
     this.now = end;
   }
 
-  publish(channel: string, data: string, id?: string): { outcome: PublishOutcome | undefined } {
+  publish(channel: string, data: string, id?: string, fields?: TaggedFields): { outcome: PublishOutcome | undefined } {
     const result: { outcome: PublishOutcome | undefined } = { outcome: undefined };
     const done = (outcome: PublishOutcome): void => {
       if (result.outcome !== undefined) throw new Error('answered twice');
       result.outcome = outcome;
     };
-    this.core.publish(channel, data, id, done, this.now);
+    this.core.publish({ channel, data, ...(id === undefined ? {} : { id }), ...fields }, done, this.now);
     return result;
   }
 

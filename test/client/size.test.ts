@@ -14,8 +14,15 @@ interface Sizes {
   readonly later: number;
 }
 
-/** Without `splitting`, the bundle is a single file, so nothing is loaded later. `hasSockets`: with the code behind `openSocket`. */
-async function sizesOf(code: string, splitting = true, hasSockets = false): Promise<Sizes> {
+/** The files that are loaded on use, by their names in the minified client. */
+const PARTS = { http: './http-transport-*', state: './channel-state-*', sockets: './socket-session-*' } as const;
+
+/** Bundles the code with these parts. Without `splitting`, the bundle is a single file, so nothing is loaded later. */
+async function sizesOf(
+  code: string,
+  parts: readonly string[] = Object.values(PARTS),
+  splitting = true,
+): Promise<Sizes> {
   const { outputFiles, metafile } = await build({
     stdin: { contents: code, resolveDir: join(ROOT, 'dist/lib') },
     bundle: true,
@@ -24,7 +31,7 @@ async function sizesOf(code: string, splitting = true, hasSockets = false): Prom
     format: 'esm',
     target: 'es2022',
     platform: 'browser',
-    external: hasSockets ? ['react'] : ['react', './socket-session-*'],
+    external: ['react', ...Object.values(PARTS).filter((part) => !parts.includes(part))],
     outdir: 'out',
     metafile: true,
     write: false,
@@ -47,40 +54,46 @@ async function sizesOf(code: string, splitting = true, hasSockets = false): Prom
 
 const CLIENT = "export { connect } from 'halod/client';";
 
-test('a page loads less than 20 kB for the client, and less than 6 kB more if WebSockets do not work', async (t) => {
-  const { first, later } = await sizesOf(CLIENT);
-  t.log(`${first} bytes, and ${later} more without WebSockets`);
-  t.true(first < 20_000);
-  t.true(later < 6_000);
-});
-
-test('the client with all its transports, bundled into one file, is smaller than 24 kB', async (t) => {
-  const { first } = await sizesOf(CLIENT, false);
+test('a page loads less than 20 kB for the client', async (t) => {
+  const { first } = await sizesOf(CLIENT);
   t.log(`${first} bytes`);
-  t.true(first < 24_000);
+  t.true(first < 20_000);
 });
 
-test('the code behind openSocket is loaded on use, and adds less than 4 kB, also to a bundle in one file', async (t) => {
-  const [without, withSockets] = [await sizesOf(CLIENT), await sizesOf(CLIENT, true, true)];
-  const inOneFile = (await sizesOf(CLIENT, false, true)).first - (await sizesOf(CLIENT, false)).first;
-  const onUse = withSockets.later - without.later;
-  t.log(`${onUse} bytes on use, ${inOneFile} in one file`);
-  t.true(withSockets.first < 20_000);
-  t.true(onUse > 0 && onUse < 4_000);
-  t.true(inOneFile < 4_000);
+for (const [what, part, bytesMax] of [
+  ['the transports over HTTP', PARTS.http, 5_000],
+  ['the state of a channel', PARTS.state, 1_000],
+  ['openSocket', PARTS.sockets, 4_000],
+] as const) {
+  test(`the code for ${what} is loaded on use, and is smaller than ${bytesMax} bytes`, async (t) => {
+    const { later } = await sizesOf(CLIENT, [part]);
+    t.log(`${later} bytes`);
+    t.true(later > 0 && later < bytesMax);
+  });
+}
+
+test('bundled into one file, the client is smaller than 24 kB with its transports, and than 28 kB with everything', async (t) => {
+  const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
+  t.log(`${withHttp.first} and ${whole.first} bytes`);
+  t.true(withHttp.first < 24_000);
+  t.true(whole.first < 28_000);
 });
 
-test('the React hooks add less than 2 kB', async (t) => {
-  const client = await sizesOf(CLIENT);
-  const withHooks = await sizesOf(`${CLIENT} export * from 'halod/react';`);
-  t.log(`${withHooks.first - client.first} bytes`);
-  t.true(withHooks.first - client.first < 2_000);
+test('the React hooks add less than 2 kB, and less than 2.3 kB with `useChannelState`', async (t) => {
+  const { first } = await sizesOf(CLIENT);
+  const added = async (names: string) => (await sizesOf(`${CLIENT} export ${names} from 'halod/react';`)).first - first;
+  const [some, all] = [await added('{ HalodProvider, useChannel, useMessages, usePresence }'), await added('*')];
+  t.log(`${some} and ${all} bytes`);
+  t.true(some < 2_000);
+  t.true(all < 2_300);
 });
 
 test('no public name is shortened', async (t) => {
   const lines = (await readFile(join(ROOT, 'test/compat/public.txt'), 'utf8')).split('\n');
   const names = new Set(
-    lines.filter((line) => !/^export halod(?: |\/(?!client))/.test(line)).flatMap((line) => line.match(/\w+/g) ?? []),
+    lines
+      .filter((line) => /^(?:export halod\/(?:client|react)|frame|stream) /.test(line))
+      .flatMap((line) => line.match(/\w+/g) ?? []),
   );
   const internal = internalNames();
   t.regex('resumeAfter', internal);

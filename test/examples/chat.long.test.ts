@@ -1,46 +1,12 @@
 /** The chat example in a browser, with three instances of its server behind one address, one of which is killed. */
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import type { Browser, Page } from 'playwright-core';
 import { launch, readsLeftToRight } from '../console/chromium.js';
 import { testWithChromium } from '../needs.js';
 import { balance } from '../node/balancer.js';
-import { post, within } from '../node/running.js';
-
-const KEY = 'the api key of this test';
-const SERVER = fileURLToPath(new URL('../../examples/chat/server.js', import.meta.url));
-
-interface Instance {
-  readonly process: ChildProcess;
-  readonly port: number;
-}
-
-async function start(t: ExecutionContext, seeds: readonly Instance[]): Promise<Instance> {
-  const env = {
-    PORT: '0',
-    HALOD_API_KEY: KEY,
-    HALOD_CLUSTER_SECRET: 'the cluster secret of this test',
-    HALOD_SEED: seeds.map(({ port }) => `127.0.0.1:${port}`).join(),
-  };
-  const child = spawn(process.execPath, [SERVER], { env, stdio: ['ignore', 'pipe', 'inherit'] });
-  t.teardown(() => child.kill('SIGKILL'));
-  const [line] = await within(once(child.stdout, 'data'), 'the URL');
-  return { process: child, port: Number(new URL(String(line).trim()).port) };
-}
-
-/** Waits until each instance sees all others as alive. */
-async function untilConnected(instances: readonly Instance[]): Promise<void> {
-  for (const { port } of instances) {
-    for (let alive = 0; alive < instances.length; ) {
-      const headers = { authorization: `Bearer ${KEY}` };
-      const cluster = await (await fetch(`http://127.0.0.1:${port}/halod/v1/cluster`, { headers })).json();
-      alive = (cluster as { nodes: { state: string }[] }).nodes.filter(({ state }) => state === 'alive').length;
-    }
-  }
-}
+import { post } from '../node/running.js';
+import { KEY, startThree } from './instances.js';
 
 async function login(t: ExecutionContext, browser: Browser, url: string, user: string): Promise<Page> {
   const context = await browser.newContext();
@@ -61,9 +27,7 @@ async function say(page: Page, text: string): Promise<void> {
 const messages = (page: Page): Promise<string[]> => page.locator('ol li').allTextContents();
 
 testWithChromium('a chat continues when one of its three instances is killed', async (t) => {
-  const first = await start(t, []);
-  const instances = [first, ...(await Promise.all([start(t, [first]), start(t, [first])]))];
-  await untilConnected(instances);
+  const instances = await startThree(t, 'chat');
   const { url, upgrades } = await balance(
     t,
     instances.map(({ port }) => port),

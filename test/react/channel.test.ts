@@ -6,7 +6,15 @@ import type { Root } from 'react-dom/client';
 import { renderToString } from 'react-dom/server';
 import { type Client, connect, type PresenceState } from '../../lib/client/index.js';
 import { createNode } from '../../lib/index.js';
-import { type ChannelView, HalodProvider, useChannel, useMessages, usePresence } from '../../lib/react/index.js';
+import {
+  type ChannelView,
+  HalodProvider,
+  type StateView,
+  useChannel,
+  useChannelState,
+  useMessages,
+  usePresence,
+} from '../../lib/react/index.js';
 import { until } from '../client/cluster.js';
 
 const window = new Window();
@@ -66,7 +74,11 @@ let channel: ChannelView<number>;
 function List({ last }: { readonly last?: number }): ReactNode {
   channel = useChannel<number>('room', last === undefined ? {} : { last });
   const { messages, status } = channel;
-  return createElement('p', null, `${status} ${messages.map((m) => m.data).join()}`);
+  return createElement(
+    'p',
+    null,
+    `${status} ${messages.map((m) => (m.pending ? `(${m.data} of ${m.user})` : m.data)).join()}`,
+  );
 }
 
 test.serial('components that show one channel share its messages, each shown once in StrictMode', async (t) => {
@@ -110,6 +122,71 @@ test.serial('a component that is replaced, as by hot reload, continues with the 
   t.is(textOf(room.page), 'connected 0,1');
   await act(() => channel.publish(2));
   await untilShows(t, room, 'connected 0,1,2');
+});
+
+test.serial(
+  'an own message shows at once as pending, then once in its place, or not at all if it is refused',
+  async (t) => {
+    const room = await open(t, createElement(List, { last: 5 }), 1);
+    await untilShows(t, room, 'connected 0');
+    const shown = new Set<string>();
+    let results!: Promise<unknown>;
+    act(() => {
+      results = Promise.allSettled([
+        channel.publish(1),
+        channel.publish(2, { id: 'two' }),
+        channel.publish(Number.NaN),
+      ]);
+    });
+    t.is(textOf(room.page), 'connected 0,(1 of alice),(2 of alice),(NaN of alice)');
+    const { id } = channel.messages[1]!;
+    while (channel.messages.some(({ pending }) => pending)) {
+      await act(() => new Promise((resolve) => setImmediate(resolve)));
+      shown.add(channel.messages.map(({ data }) => data).join());
+    }
+    await act(() => results);
+    t.deepEqual([...shown], ['0,1,2']);
+    t.is(channel.messages[1]!.id, id);
+    // the channel keeps one message with this id
+    await act(() => channel.publish(3, { id: 'two' }));
+    await untilShows(t, room, 'connected 0,1,2');
+  },
+);
+
+test.serial('an edited message keeps its place, and keys are not in the list, also among older messages', async (t) => {
+  const room = await open(t, null, 2);
+  for (const key of ['a', 'b', 'c']) await room.client.publish('room', 7, { key });
+  await room.client.publish('room', 2);
+  await room.show(createElement(List, { last: 2 }));
+  await untilShows(t, room, 'connected 2');
+  for (let i = 0; i < 2; i++) await act(() => channel.loadOlder(3));
+  await untilShows(t, room, 'connected 0,1,2');
+  await act(() => channel.publish(10, { replaces: channel.messages[1]!.id }));
+  await untilShows(t, room, 'connected 0,10,2');
+  t.is(typeof channel.messages[1]!.edited, 'number');
+});
+
+/** What `useChannelState` returned to the most recently rendered `Keys`. */
+let keys: StateView<number>;
+
+function Keys(): ReactNode {
+  keys = useChannelState<number>('room');
+  return createElement('p', null, `${keys.status} ${[...keys.state].map((entry) => entry.join('='))}`);
+}
+
+test.serial('components show the keys of a channel beside its messages', async (t) => {
+  const room = await open(t, null, 1);
+  await room.client.publish('room', 1, { key: 'a' });
+  await room.show([
+    createElement(Keys, { key: 1 }),
+    createElement(List, { key: 2, last: 5 }),
+    createElement(Keys, { key: 3 }),
+  ]);
+  await untilShows(t, room, 'connected a=1 / connected 0 / connected a=1');
+  const before = keys.state;
+  await act(() => Promise.all([keys.set('b', 2), keys.remove('a')]));
+  await untilShows(t, room, 'connected b=2 / connected 0 / connected b=2');
+  t.deepEqual([...before], [['a', 1]]);
 });
 
 function Listener({ onData }: { readonly onData: (data: unknown) => void }): ReactNode {

@@ -7,18 +7,16 @@ import {
   coversPosition,
   EMPTY_POSITION,
   formatPosition,
-  formatStreamPosition,
-  formatStreamVectors,
   intersectPositions,
   mergePositions,
   NEWEST_LOGS,
   type Position,
   parsePosition,
-  parseStreamPosition,
   readUpTo,
   shortened,
 } from '../../lib/wire/position.js';
 import { PUBLIC_LIMITS } from '../../lib/wire/public-limits.js';
+import { formatStreamPosition, formatStreamVectors, parseStreamPosition } from '../../lib/wire/stream-position.js';
 
 const A = 'AAAAAAAA' as LogId;
 const B = 'b_-45678' as LogId;

@@ -47,6 +47,8 @@ export class Connection {
   refusedAt = -NEVER;
   /** If the node dies, its clients spread their reconnects over this time. */
   spreadMs = 0;
+  /** The node knows keys and edits. */
+  knowsKeys = false;
   /** The node's id. */
   node = '';
   /** The URL that the node states as its own. `url` is the one that was opened. */
@@ -90,6 +92,7 @@ export class Connection {
   onConnected(m: ServerMessageOf<'connected'>, now: number): void {
     this.node = m.node;
     this.nodeUrl = m.url || this.url;
+    this.knowsKeys = m.keys === true;
     this.#pingMs = m.pingMs;
     this.spreadMs = m.spreadMs;
     if (this.phase !== 'ready') this.phaseAt = now;

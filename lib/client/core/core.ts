@@ -59,8 +59,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
   }
 
   flush(now: number): void {
-    const conn = this.#mainId;
-    this.sender.flush(() => conn, now);
+    this.sender.flush(() => this.manager.readyMain, now);
   }
 
   // calls of the application

@@ -52,6 +52,10 @@ export const CLIENT_LIMITS = {
   publishersPerChannel: 2_048,
   /** Ids remembered for each channel, of messages whose publishers chose the id. */
   idsPerChannel: 1_024,
+  /** Versions remembered for each channel, of removed keys and of edited messages. */
+  versionsMax: 16_384,
+  /** Ids remembered of own messages with `echo: false`: more than can be unanswered. */
+  unechoedMax: 20_000,
   /** Attempts to get a message that is missing in a publisher's sequence, before a gap is reported. */
   rereadsMax: 2,
   /** Wait before a subscription that was refused temporarily is tried again. */
@@ -88,3 +92,8 @@ export const CLIENT_LIMITS = {
   /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */
   deferredMax: 1_024,
 } as const;
+
+/** Sets a key of a map that holds at most `max`. Beyond that, the key that was added first is deleted. */
+export function remember<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
+  if (map.set(key, value).size > max) map.delete(map.keys().next().value!);
+}

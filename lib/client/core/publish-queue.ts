@@ -3,9 +3,8 @@
  * first ones, the window, may be in flight, and the rest is queued. Once sent, a number belongs to its message forever. Only a
  * message that no node can have stored gets a new number, in a new session.
  */
-import type { Data, PublishItem, PublishOutcome } from '../../wire/client.js';
+import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import type { ErrorBody } from '../../wire/errors.js';
-import type { MessageKind } from '../../wire/message-kind.js';
 import { CLIENT_LIMITS } from './limits.js';
 import type { PublishDone } from './ports.js';
 
@@ -13,15 +12,13 @@ import type { PublishDone } from './ports.js';
 export type PublishState = 'queued' | 'waiting' | 'sent' | 'done';
 
 export class PendingPublish {
-  readonly channel: string;
-  readonly data: Data;
-  /** The id chosen by the application or, after renumbering, the `<publisher>.<seq>` that was sent first. */
+  readonly item: PublishItem;
+  /** The id chosen by the application or the client or, after renumbering, the `<publisher>.<seq>` that was sent first. */
   id: string | undefined;
   /** Whether the application chose the id. */
   readonly hasExplicitId: boolean;
-  readonly #done: PublishDone;
   readonly deadlineAt: number;
-  readonly kind: MessageKind | undefined;
+  readonly #done: PublishDone;
   state: PublishState = 'queued';
   /** The name of the publisher session that numbers it. */
   publisher = '';
@@ -33,21 +30,12 @@ export class PendingPublish {
   isNotStored = true;
   lastError: ErrorBody | undefined = undefined;
 
-  constructor(
-    channel: string,
-    data: Data,
-    id: string | undefined,
-    done: PublishDone,
-    deadlineAt: number,
-    kind?: MessageKind,
-  ) {
-    this.channel = channel;
-    this.data = data;
-    this.id = id;
-    this.hasExplicitId = id !== undefined;
+  constructor(item: PublishItem, done: PublishDone, deadlineAt: number, ownId: string | undefined) {
+    this.item = item;
+    this.id = item.id ?? ownId;
+    this.hasExplicitId = item.id !== undefined;
     this.#done = done;
     this.deadlineAt = deadlineAt;
-    this.kind = kind;
   }
 
   end(outcome: PublishOutcome): void {
@@ -57,27 +45,26 @@ export class PendingPublish {
 
   /** Gives up a message with `keep: false`, delivered or not. It would soon be outdated, so this is not an error. */
   drop(): void {
-    this.end({ id: this.id ?? '', channel: this.channel, position: '', copies: 0 });
+    this.end({ id: this.id ?? '', channel: this.item.channel, position: '', copies: 0 });
   }
 
   /** The message as it is sent now. Notes the time if this is the first attempt. */
   itemToSend(now: number): PublishItem {
-    const { channel, data, publisher, seq, kind } = this;
+    const { publisher, seq } = this;
     const ageMs = this.firstSentAt === 0 ? 0 : Math.max(0, Math.round(now - this.firstSentAt));
     if (this.firstSentAt === 0) this.firstSentAt = now;
     return {
-      channel,
+      ...this.item,
       ...(seq === 0 ? {} : { publisher, seq }),
       ...(this.id === undefined ? {} : { id: this.id }),
       ...(ageMs === 0 ? {} : { ageMs }),
-      ...(kind === undefined ? {} : { kind }),
-      data,
     };
   }
 
   /** The approximate size as JSON; 120 for the names of fields, the id and the numbers. */
   get chars(): number {
-    return this.data.length + this.channel.length + 120;
+    const { data, channel, key = '' } = this.item;
+    return data.length + channel.length + key.length + 120;
   }
 }
 
@@ -117,11 +104,15 @@ export class PublishQueue {
     this.#queued.push(publish);
   }
 
-  /** The next queued publish may be sent now. One with an explicit id has no number to keep it in order, so it is sent alone. */
+  /**
+   * The next queued publish may be sent now. One with an explicit id has no number to keep it in order, so it is sent alone. None
+   * follows one with `ifAbsent`, which is often refused: the node would hold the later ones, and its answer, waiting for that number.
+   */
   get hasNext(): boolean {
     const { length } = this.window;
     if (this.isBroken || length >= CLIENT_LIMITS.windowPerChannel || this.queuedCount === 0) return false;
-    return length === 0 || !(this.#queued[this.#queuedFrom]!.hasExplicitId || this.window[0]!.hasExplicitId);
+    const last = this.window[length - 1];
+    return !last || !(this.#queued[this.#queuedFrom]!.hasExplicitId || last.hasExplicitId || last.item.ifAbsent);
   }
 
   /** Moves the next queued publish into the window, with the next number unless it has an explicit id. */

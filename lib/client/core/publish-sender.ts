@@ -3,10 +3,10 @@
  * retry has the same (publisher, seq, id), through whichever node. Each publish ends in exactly one way: stored, refused, or
  * `unknown`.
  */
-import type { Data, PublishOutcome } from '../../wire/client.js';
+import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
-import type { MessageKind } from '../../wire/message-kind.js';
 import { ceilingMs } from '../../wire/retry.js';
+import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
@@ -27,6 +27,8 @@ interface FrameDraft {
 
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
+/** In place of a connection to an older node, which would store a key or an edit as an ordinary message. Its frames are refused. */
+const NOWHERE = 0;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
@@ -66,17 +68,11 @@ export class PublishSender {
     return ++this.#lastRef;
   }
 
-  publish(
-    channel: string,
-    data: Data,
-    id: string | undefined,
-    done: PublishDone,
-    now: number,
-    kind?: MessageKind,
-  ): void {
+  /** `ownId`: an id that nothing else has. Unlike `item.id`, it lets the message have a number, and so be sent with others. */
+  publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#sweepAt === NEVER) this.#sweepAt = now + CLIENT_LIMITS.sweepMs;
-    if (kind === 'ephemeral') {
-      const publish = new PendingPublish(channel, data, id, done, now + CLIENT_LIMITS.ephemeralWaitMs, kind);
+    if (item.kind === 'ephemeral') {
+      const publish = new PendingPublish(item, done, now + CLIENT_LIMITS.ephemeralWaitMs, ownId);
       if (this.#ephemerals.length >= CLIENT_LIMITS.frameMessagesMax) return publish.drop();
       this.#ephemerals.push(publish);
       return this.#requestFlush();
@@ -85,19 +81,19 @@ export class PublishSender {
       const why = `${this.#limits.queueMax} publishes are already waiting; the message is not stored`;
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
-    const queue = this.#queues.get(channel) ?? this.#addQueue(channel);
-    queue.add(new PendingPublish(channel, data, id, done, now + this.#deadlineMs, kind));
+    const queue = this.#queues.get(item.channel) ?? this.#addQueue(item.channel);
+    queue.add(new PendingPublish(item, done, now + this.#deadlineMs, ownId));
     this.#queuedCount++;
     this.#schedule(queue);
   }
 
   /** Sends all publishes that may be sent now. `route` returns the connection for a channel, or null if there is none now. */
-  flush(route: (channel: string) => ConnectionId | null, now: number): void {
+  flush(route: (channel: string) => Connection | null, now: number): void {
     this.#flushRequested = false;
     // ephemeral messages have frames of their own, whose answers need not wait until others are stored
     const ephemerals = new Map<ConnectionId, FrameDraft>();
     this.#ephemerals = this.#ephemerals.filter((publish) => {
-      const conn = route(publish.channel);
+      const conn = route(publish.item.channel);
       if (conn !== null) this.#addToFrame(ephemerals, conn, publish, now);
       return conn === null;
     });
@@ -157,7 +153,7 @@ export class PublishSender {
   close(error?: ErrorBody): void {
     for (const publish of this.#ephemerals.splice(0)) publish.drop();
     for (const { publishes } of this.#frames.values()) {
-      for (const publish of publishes) if (publish.kind === 'ephemeral') publish.drop();
+      for (const publish of publishes) if (publish.item.kind === 'ephemeral') publish.drop();
     }
     this.#frames.clear();
     this.#dueQueues.clear();
@@ -194,7 +190,9 @@ export class PublishSender {
     }
   }
 
-  #addToFrame(drafts: Map<ConnectionId, FrameDraft>, conn: ConnectionId, publish: PendingPublish, now: number): void {
+  #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
+    const { key, replaces } = publish.item;
+    const conn = c.knowsKeys || (key ?? replaces) === undefined ? c.id : NOWHERE;
     let draft = drafts.get(conn);
     const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
     if (draft !== undefined && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
@@ -214,13 +212,14 @@ export class PublishSender {
     const ref = this.nextRef();
     this.#frames.set(ref, { conn, ref, sentAt: now, publishes });
     const messages = publishes.map((publish) => publish.itemToSend(now));
-    this.#ports.send(conn, { type: 'publish', ref, messages });
+    if (conn === NOWHERE) this.onAnswer(ref, [], now, notUpgraded().toBody());
+    else this.#ports.send(conn, { type: 'publish', ref, messages });
   }
 
   #onOutcome(publish: PendingPublish, outcome: PublishOutcome, now: number): void {
     if (publish.state !== 'sent') return;
-    if (publish.kind === 'ephemeral') return publish.end(outcome);
-    const queue = this.#queues.get(publish.channel)!;
+    if (publish.item.kind === 'ephemeral') return publish.end(outcome);
+    const queue = this.#queues.get(publish.item.channel)!;
     if (!('error' in outcome)) {
       queue.tries = 0;
       return this.#finish(queue, publish, outcome);
@@ -260,8 +259,8 @@ export class PublishSender {
     if (this.#dueQueues.size > 0) this.#requestFlush();
     let queue: PublishQueue | undefined;
     for (const publish of frame.publishes) {
-      if (publish.channel === queue?.channel) continue;
-      queue = this.#queues.get(publish.channel);
+      if (publish.item.channel === queue?.channel) continue;
+      queue = this.#queues.get(publish.item.channel);
       if (queue === undefined) continue;
       if (queue.isBroken) this.#repairQueue(queue, now);
       // `flush` decides whether its delay is over, because `now` of a lost connection is only when it was last heard
@@ -304,7 +303,7 @@ export class PublishSender {
     this.#frames.delete(frame.ref);
     for (const publish of frame.publishes) {
       if (publish.state !== 'sent') continue;
-      if (publish.kind === 'ephemeral') {
+      if (publish.item.kind === 'ephemeral') {
         publish.drop();
         continue;
       }
@@ -352,6 +351,10 @@ export class PublishSender {
     this.#windowCount--;
     publish.end(outcome);
   }
+}
+
+export function notUpgraded(): HalodError {
+  return new HalodError('not-upgraded', 'keys and edits need a newer halod on all nodes');
 }
 
 /** The error for a publish that ends without a clear answer: `unknown`, unless no node can have stored it. */

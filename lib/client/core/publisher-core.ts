@@ -9,7 +9,7 @@ import { backoffMs } from './backoff.js';
 import { BaseCore } from './base-core.js';
 import type { Connection } from './connection.js';
 import { NEVER, type PublishLimits } from './limits.js';
-import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
+import type { ConnectionOptions, ConnectionPorts } from './ports.js';
 
 const PUBLISH_LIMITS: PublishLimits = { windowMax: 16_384, queueMax: 65_536, queuesMax: 16_384 };
 /** How often the table is fetched, unless it seems outdated earlier. */
@@ -155,14 +155,14 @@ export class PublisherCore extends BaseCore {
   // routing
 
   /** Returns the connection to the owner, or else any other; null if none is ready, or to wait a moment for the owner's. */
-  #route(channel: string, now: number): ConnectionId | null {
+  #route(channel: string, now: number): Connection | null {
     const owner = this.ownerOf(channel);
     if (owner !== undefined) {
       const { connection, tries } = this.#connectTo(owner, now);
-      if (connection?.phase === 'ready') return connection.id;
+      if (connection?.phase === 'ready') return connection;
       if (connection !== undefined && tries === 0 && now < connection.phaseAt + OWNER_CONNECT_MS) return null;
     }
-    for (const c of this.connections.values()) if (c.phase === 'ready') return c.id;
+    for (const c of this.connections.values()) if (c.phase === 'ready') return c;
     for (const url of this.#options.urls) this.#connectTo(url, now);
     return null;
   }

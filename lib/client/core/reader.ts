@@ -7,7 +7,7 @@ import type { After, GapReason, WireMessage } from '../../wire/client.js';
 import { hasContent } from '../../wire/message-kind.js';
 import { entryOfPosition } from '../../wire/position.js';
 import type { ChannelMembers } from './channel-members.js';
-import { CLIENT_LIMITS, NEVER } from './limits.js';
+import { CLIENT_LIMITS, NEVER, remember } from './limits.js';
 import type { ExportedChannel } from './ports.js';
 import { PositionVector } from './position-vector.js';
 
@@ -132,7 +132,7 @@ export class ChannelReader {
     const { log, s } = entryOfPosition(m.position);
     const position = this.#vector.advance(m.position, log, s);
     if (m.publisher !== undefined && m.seq !== undefined) this.#noteProgress(m.publisher, m.seq, position);
-    if (!hasDerivedId(m)) this.#addId(m, log);
+    if (!hasDerivedId(m)) remember(this.#ids, m.id, m.delete ? null : log, CLIENT_LIMITS.idsPerChannel);
     return position;
   }
 
@@ -204,14 +204,8 @@ export class ChannelReader {
     if (seq <= (this.#publishers.get(publisher)?.seq ?? 0)) return;
     // move it to the end, so that the least recently active publisher is removed first; needless while there are few
     if (this.#publishers.size > CLIENT_LIMITS.publishersPerChannel / 2) this.#publishers.delete(publisher);
-    this.#publishers.set(publisher, { seq, position, gapCount: this.#gapCount });
-    if (this.#publishers.size > CLIENT_LIMITS.publishersPerChannel)
-      this.#publishers.delete(this.#publishers.keys().next().value!);
-  }
-
-  #addId(m: WireMessage, log: string): void {
-    this.#ids.set(m.id, m.delete ? null : log);
-    if (this.#ids.size > CLIENT_LIMITS.idsPerChannel) this.#ids.delete(this.#ids.keys().next().value!);
+    const progress = { seq, position, gapCount: this.#gapCount };
+    remember(this.#publishers, publisher, progress, CLIENT_LIMITS.publishersPerChannel);
   }
 }
 
@@ -229,9 +223,14 @@ export function positionBefore(messages: readonly WireMessage[]): string | undef
   return next?.position.replace(/\.\w+/, (s) => `.${(Number.parseInt(s.slice(1), 36) - 1).toString(36)}`);
 }
 
-/** The message or deletion as the application gets it; undefined if it does not get this one. */
+/** The message as the application gets it; undefined if it has no content, and changes neither the history nor the state. */
 export function forApplication(message: WireMessage, position: string): WireMessage | undefined {
-  if (!message.delete && !hasContent(message)) return;
+  if (!message.delete && message.key === undefined && !hasContent(message)) return;
   const { type: _, ...fields } = message as WireMessage & { readonly type?: string };
   return { ...fields, position };
+}
+
+/** Whether the message removes its key from the state. */
+export function isRemoval({ key, keep, erased, data }: WireMessage): boolean {
+  return key !== undefined && keep !== false && (erased || data === null);
 }

@@ -5,8 +5,8 @@
 import { isStartWord } from '../../wire/after.js';
 import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
-import { formatStreamPosition } from '../../wire/position.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { formatStreamPosition } from '../../wire/stream-position.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, decodeFrame } from './json.js';
 import { messagesOf, type PollAnswer, positionAt } from './poll-answer.js';

@@ -3,15 +3,18 @@
  * call of its own.
  */
 
-import type { After, ClientMessage, ClientMessageOf, ServerMessage } from '../../wire/client.js';
+import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSED_ABNORMALLY } from '../../wire/errors.js';
-import { targetOf } from '../../wire/names.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { targetOf } from '../../wire/queries.js';
 import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, encodeItems } from './json.js';
 import type { TransportConnection, TransportContext, TransportEvents } from './transport.js';
+
+/** The answer to `hello=user`. Earlier releases only name the user. */
+type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
 
 export class HttpTransport implements TransportConnection, ReaderHost {
   ownChannel: string | undefined;
@@ -175,15 +178,11 @@ export class HttpTransport implements TransportConnection, ReaderHost {
       const { closeCode, error } = await refusalOf(response);
       return this.fail(closeCode, error.message);
     }
-    const {
-      user,
-      next = [],
-      spreadMs = 0,
-    } = (await response.json()) as { user: string; next?: string[]; spreadMs?: number };
+    const { user, next = [], spreadMs = 0, keys } = (await response.json()) as Hello;
     this.#user = user;
     // an SSE stream later sends a `connected` with the name of the node
-    const pingMs = PUBLIC_LIMITS.clientPingMs;
-    this.#deliverLater({ type: 'connected', node: '', url: this.#url, user, iteration: '', pingMs, next, spreadMs });
+    const node = { node: '', url: this.#url, iteration: '', pingMs: PUBLIC_LIMITS.clientPingMs, ...(keys && { keys }) };
+    this.#deliverLater({ type: 'connected', ...node, user, next, spreadMs });
     if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;
     this.#subscribe(this.ownChannel, message.after);

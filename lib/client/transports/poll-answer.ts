@@ -1,13 +1,8 @@
 /** Translates the answer of a long-poll into the messages that a WebSocket would have delivered. */
 import { isStartWord } from '../../wire/after.js';
 import type { After, GapReason, ServerMessage, WireMessage } from '../../wire/client.js';
-import {
-  EMPTY_POSITION,
-  formatPosition,
-  type Position,
-  parsePosition,
-  parseStreamPosition,
-} from '../../wire/position.js';
+import { EMPTY_POSITION, formatPosition, type Position, parsePosition } from '../../wire/position.js';
+import { parseStreamPosition } from '../../wire/stream-position.js';
 
 export interface PollAnswer {
   readonly messages: readonly WireMessage[];

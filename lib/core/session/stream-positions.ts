@@ -3,7 +3,8 @@
  * long-poll. It is complete once the position in every channel is known.
  */
 import { type Entry, positionAfter } from '../../wire/entry.js';
-import { EMPTY_POSITION, formatPosition, formatStreamVectors, parseStreamPosition } from '../../wire/position.js';
+import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
+import { formatStreamVectors, parseStreamPosition } from '../../wire/stream-position.js';
 
 export class StreamPositions {
   /** Sorted, without duplicates. */

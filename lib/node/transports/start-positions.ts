@@ -2,7 +2,8 @@
 import { isStartWord } from '../../wire/after.js';
 import type { After } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
-import { formatPosition, parseStreamPosition } from '../../wire/position.js';
+import { formatPosition } from '../../wire/position.js';
+import { parseStreamPosition } from '../../wire/stream-position.js';
 
 /**
  * Returns a function that says where a channel starts. A word such as `now` applies to all channels, and the position of a stream

@@ -265,9 +265,7 @@ export class ClientProgram implements Program {
     this.#world.record({ kind: 'pub-invoke', ch, p, n, hash, ...(hasId ? { unordered: true } : {}) });
     const data = JSON.stringify({ p, n, hash });
     this.#core.publish(
-      ch,
-      data,
-      hasId ? hash : undefined,
+      { channel: ch, data, ...(hasId ? { id: hash } : {}) },
       (outcome) => {
         if (!('error' in outcome)) {
           if (this.#plan.typing) this.#typingIn.push(ch);
@@ -340,7 +338,8 @@ export class ClientProgram implements Program {
   /** Publishes the typing notices, and does what the core has requested in this turn. */
   #endTurn(now: number): void {
     for (const ch of this.#typingIn.splice(0)) {
-      if (this.#awayUntil === 0) this.#core.publish(ch, TYPING, undefined, () => undefined, now, 'ephemeral');
+      if (this.#awayUntil === 0)
+        this.#core.publish({ channel: ch, data: TYPING, kind: 'ephemeral' }, () => undefined, now);
     }
     // a flush may request another one; the limit prevents an endless loop
     for (let round = 0; round < 8 && (this.#flushWanted || this.#dials.length > 0); round++) {

@@ -1,0 +1,120 @@
+/**
+ * The value of each key of a channel, for the subscriptions with the option `state`. It is read from the history in pages, and
+ * then follows the channel's messages. Of two messages with the same key the greater version wins, whichever arrives first.
+ */
+import type { WireMessage } from '../wire/client.js';
+import type { HalodError } from '../wire/errors.js';
+import type { History } from '../wire/queries.js';
+import { CLIENT_LIMITS, remember } from './core/limits.js';
+import { notUpgraded } from './core/publish-sender.js';
+import { isRemoval } from './core/reader.js';
+import type { ClientCalls, Subscription } from './subscription.js';
+
+export class ChannelState {
+  /** The values have been loaded, and followed since. */
+  isLoaded = false;
+  /** Resolves once the state is current again, or has failed; undefined while it is current. */
+  loading: Promise<void> | undefined;
+  readonly #channel: string;
+  readonly #calls: ClientCalls;
+  readonly #values: Map<string, unknown>;
+  #subscriptions: readonly Subscription[] = [];
+  /** The message that has set each value. */
+  readonly #newest = new Map<string, WireMessage>();
+  /** The versions of recent removals, because an older value may still arrive. */
+  readonly #removed = new Map<string, string>();
+  /** What has arrived since the first page was requested. */
+  #meanwhile: WireMessage[] = [];
+  #isOutdated = true;
+
+  /** It changes `values` in place, so that a change costs the same however many keys there are. */
+  constructor(channel: string, calls: ClientCalls, values: Map<string, unknown>) {
+    this.#channel = channel;
+    this.#calls = calls;
+    this.#values = values;
+  }
+
+  /** Gives the state to those of these subscriptions that are new, as soon as it is current. */
+  add(subscriptions: readonly Subscription[]): void {
+    const added = subscriptions.filter((subscription) => !this.#subscriptions.includes(subscription));
+    this.#subscriptions = subscriptions;
+    if (this.loading) return;
+    if (this.#isOutdated) return this.load();
+    for (const subscription of added) subscription.onState();
+  }
+
+  load(): void {
+    this.#isOutdated = true;
+    if (this.#isWanted) this.loading ??= this.#loadUntilCurrent();
+    else this.isLoaded = false;
+  }
+
+  onMessage(message: WireMessage): void {
+    if (!message.delete && (message.key === undefined || message.keep === false)) return;
+    if (message.delete && message.data === null) return this.load();
+    if (this.loading) this.#meanwhile.push(message);
+    if (this.isLoaded && this.#apply(message)) this.#announce();
+  }
+
+  get #isWanted(): boolean {
+    return this.#subscriptions.some(({ closed }) => !closed);
+  }
+
+  async #loadUntilCurrent(): Promise<void> {
+    while (this.#isOutdated && this.#isWanted) {
+      this.#isOutdated = false;
+      this.#meanwhile = [];
+      await this.#readPages().catch((error) => this.#onFailure(error));
+    }
+    if (this.#isOutdated) this.isLoaded = false;
+    this.#meanwhile = [];
+    this.loading = undefined;
+  }
+
+  async #readPages(): Promise<void> {
+    const pages: (readonly WireMessage[])[] = [];
+    for (let after: string | undefined = 'state'; after; ) {
+      const { messages, more }: History = await this.#calls.client.history(this.#channel, { after });
+      pages.push(messages);
+      after = more && `state-${messages.at(-1)!.version}`;
+    }
+    for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
+    for (const message of [...pages.flat(), ...this.#meanwhile]) this.#apply(message);
+    this.isLoaded = true;
+    this.#announce();
+    this.#calls.onActive();
+  }
+
+  async #onFailure(error: HalodError): Promise<void> {
+    // an older node takes `state` for a position
+    const cause = error.code === 'bad-position' ? notUpgraded() : error;
+    if (!error.retry) for (const subscription of this.#subscriptions) subscription.fail(cause);
+    if (this.#isWanted) await new Promise((resolve) => setTimeout(resolve, CLIENT_LIMITS.retryCapMs));
+    this.#isOutdated = true;
+  }
+
+  /** Returns whether a value has changed. */
+  #apply(message: WireMessage): boolean {
+    if (message.delete) {
+      const deleted = [...this.#newest.values()].filter(({ id }) => id === message.data);
+      for (const value of deleted) this.#apply({ ...value, data: null });
+      return deleted.length > 0;
+    }
+    const { key, version } = message as { key: string; version: string };
+    const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
+    // a value that is deleted keeps its version
+    if (isRemoval(message) && version >= known) {
+      remember(this.#removed, key, version, CLIENT_LIMITS.versionsMax);
+      this.#newest.delete(key);
+      return this.#values.delete(key);
+    }
+    if (version <= known) return false;
+    this.#newest.set(key, message);
+    this.#values.set(key, message.data);
+    return true;
+  }
+
+  #announce(): void {
+    for (const subscription of this.#subscriptions) subscription.onState();
+  }
+}

@@ -1,0 +1,88 @@
+/** What components show of a channel, as a store for `useSyncExternalStore`. It has a subscription while one of them is mounted. */
+import type { Client, Subscription } from '../client/index.js';
+
+export interface ViewStatus {
+  /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
+  readonly status: 'connecting' | 'connected' | 'closed';
+  readonly error?: Error;
+}
+
+export interface ViewSource {
+  readonly channel: string;
+  client(): Client;
+  onShownChange(isShown: boolean): void;
+}
+
+export abstract class View<Shown extends ViewStatus> {
+  /** The view before anything has arrived, which is also what a server renders. */
+  abstract readonly initial: Shown;
+  protected readonly source: ViewSource;
+  readonly #listeners = new Set<() => void>();
+  #shown: Shown | undefined;
+  #subscription: Subscription | undefined;
+  /** Where to continue when the channel is shown again. */
+  #position: string | undefined;
+  #isRenderDue = false;
+
+  constructor(source: ViewSource) {
+    this.source = source;
+  }
+
+  /** `after` is undefined the first time. */
+  protected abstract subscribe(after: string | undefined): Subscription;
+  /** Passes what has arrived to `set`. */
+  protected abstract render(): void;
+
+  readonly snapshot = (): Shown => this.#shown ?? this.initial;
+
+  readonly listen = (listener: () => void): (() => void) => {
+    this.#listeners.add(listener);
+    this.source.onShownChange(true);
+    if (this.#subscription === undefined) this.#open();
+    return () => {
+      this.#listeners.delete(listener);
+      // not immediately, because StrictMode and hot reload unmount and mount again in the same turn
+      setTimeout(() => this.#listeners.size === 0 && this.#close());
+    };
+  };
+
+  /** Renders all changes of one turn together. */
+  protected renderSoon(): void {
+    if (this.#isRenderDue) return;
+    this.#isRenderDue = true;
+    queueMicrotask(() => {
+      this.#isRenderDue = false;
+      this.render();
+    });
+  }
+
+  protected set(change: Partial<Shown> | Partial<ViewStatus>): void {
+    this.#shown = { ...this.snapshot(), ...change };
+    for (const listener of this.#listeners) listener();
+  }
+
+  #open(): void {
+    const client = this.source.client();
+    const subscription = this.subscribe(this.#position);
+    this.#subscription = subscription;
+    const onState = (): void => {
+      if (client.state.state === 'connecting') this.set({ status: 'connecting' });
+    };
+    client.on('state', onState);
+    subscription
+      .on('error', (error) => this.set({ error }))
+      .on('close', () => {
+        client.off('state', onState);
+        if (this.#subscription === subscription) this.set({ status: 'closed' });
+      });
+  }
+
+  #close(): void {
+    this.source.onShownChange(false);
+    const subscription = this.#subscription;
+    if (subscription === undefined) return;
+    this.#subscription = undefined;
+    this.#position = subscription.position;
+    subscription.close();
+  }
+}

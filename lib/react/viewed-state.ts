@@ -1,0 +1,47 @@
+/** The keys of one channel, shared by all components that show them. */
+import type { KeyOptions, PublishedResult, Subscription } from '../client/index.js';
+import { View, type ViewStatus } from './view.js';
+
+export interface StateView<V = unknown> extends ViewStatus {
+  /** The newest value of each key, in a new map after each change. It is empty until `status` is first `connected`. */
+  readonly state: ReadonlyMap<string, V>;
+  /** Resolves once enough nodes have stored the value. */
+  readonly set: (key: string, value: V, options?: KeyOptions) => Promise<PublishedResult>;
+  readonly remove: (key: string) => Promise<PublishedResult>;
+}
+
+export class ViewedState extends View<StateView> {
+  readonly initial: StateView = {
+    state: new Map(),
+    status: 'connecting',
+    // without a key it would be an ordinary message, but an empty one is refused
+    set: (key, value, options) =>
+      this.source.client().publish(this.source.channel, value, { ...options, key: key ?? '' }),
+    remove: (key) => this.initial.set(key, null),
+  };
+  /** undefined until the subscription knows them. */
+  #values: ReadonlyMap<string, unknown> | undefined;
+
+  protected subscribe(): Subscription {
+    this.#values = undefined;
+    const subscription = this.source.client().subscribe(this.source.channel, { state: true });
+    return (
+      subscription
+        .on('state', (values) => {
+          if (this.#values === undefined) this.set({ state: new Map(values), status: 'connected' });
+          else this.renderSoon();
+          this.#values = values;
+        })
+        .on('subscribed', () => this.#values && this.set({ status: 'connected' }))
+        // the state is loaded again after a gap, and messages that no listener takes would pile up
+        .on('gap', ignore)
+        .on('message', ignore)
+    );
+  }
+
+  protected render(): void {
+    if (this.#values) this.set({ state: new Map(this.#values) });
+  }
+}
+
+function ignore(): void {}

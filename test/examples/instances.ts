@@ -1,0 +1,46 @@
+/** Several processes of an example's server, which form a cluster. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { fileURLToPath } from 'node:url';
+import type { ExecutionContext } from 'ava';
+import { within } from '../node/running.js';
+
+export const KEY = 'the api key of this test';
+
+export interface Instance {
+  readonly process: ChildProcess;
+  readonly port: number;
+}
+
+/** `example` is the name of its folder. */
+export async function startThree(t: ExecutionContext, example: string): Promise<Instance[]> {
+  const server = fileURLToPath(new URL(`../../examples/${example}/server.js`, import.meta.url));
+  const first = await start(t, server, []);
+  const instances = [first, ...(await Promise.all([start(t, server, [first]), start(t, server, [first])]))];
+  await untilConnected(instances);
+  return instances;
+}
+
+async function start(t: ExecutionContext, server: string, seeds: readonly Instance[]): Promise<Instance> {
+  const env = {
+    PORT: '0',
+    HALOD_API_KEY: KEY,
+    HALOD_CLUSTER_SECRET: 'the cluster secret of this test',
+    HALOD_SEED: seeds.map(({ port }) => `127.0.0.1:${port}`).join(),
+  };
+  const child = spawn(process.execPath, [server], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  t.teardown(() => child.kill('SIGKILL'));
+  const [line] = await within(once(child.stdout, 'data'), 'the URL');
+  return { process: child, port: Number(new URL(String(line).trim()).port) };
+}
+
+/** Waits until each instance sees all others as alive. */
+async function untilConnected(instances: readonly Instance[]): Promise<void> {
+  for (const { port } of instances) {
+    for (let alive = 0; alive < instances.length; ) {
+      const headers = { authorization: `Bearer ${KEY}` };
+      const cluster = await (await fetch(`http://127.0.0.1:${port}/halod/v1/cluster`, { headers })).json();
+      alive = (cluster as { nodes: { state: string }[] }).nodes.filter(({ state }) => state === 'alive').length;
+    }
+  }
+}
