@@ -28,7 +28,7 @@ export interface Link {
 }
 
 const CLOSE_TIMEOUT_MS = 1_000;
-const REQUEST_TIMEOUT_MS = POLL_WAIT_MS + 10_000;
+const REQUEST_TIMEOUT_MS = POLL_WAIT_MS + 5_000;
 
 export function overWebSocket(ports: LinkPorts): Link {
   let socket: PlatformSocket | undefined;
@@ -79,7 +79,8 @@ export function overHttp(ports: LinkPorts): Link {
   let isClosed = false;
   const onBreak = (): void => ports.onBreak();
 
-  async function request(url: string, body?: Uint8Array<ArrayBuffer>): Promise<ArrayBuffer> {
+  /** Resolves with the packet that answers a packet, and otherwise with JSON. */
+  async function request<T = ArrayBuffer>(url: string, body?: Uint8Array<ArrayBuffer>): Promise<T> {
     const abort = new AbortController();
     const timer = setTimeout(() => abort.abort(), REQUEST_TIMEOUT_MS);
     requests.add(abort);
@@ -89,7 +90,7 @@ export function overHttp(ports: LinkPorts): Link {
         credentials,
         ...(body && { method: 'POST', headers, body }),
       });
-      if (response.ok) return await response.arrayBuffer();
+      if (response.ok) return (await (body ? response.arrayBuffer() : response.json())) as T;
       // this throws unless it is the answer of a node
       const { code, message } = ((await response.json()) as { error: { code: string; message: string } }).error;
       if (code) ports.onBreak(4_000 + response.status, `${code}: ${message}`);
@@ -110,8 +111,8 @@ export function overHttp(ports: LinkPorts): Link {
   async function run(): Promise<void> {
     if (ports.isNew) {
       // a browser discards the answer if it sends cookies to another origin that has not asked for them
-      const hello = await request(`${ports.url}/v1/poll?hello=node`);
-      if ((JSON.parse(new TextDecoder().decode(hello)) as { cookies: boolean }).cookies) credentials = 'include';
+      const hello = await request<{ cookies: boolean }>(`${ports.url}/v1/poll?hello=node`);
+      if (hello.cookies) credentials = 'include';
       ports.onConnected();
     }
     if (!isClosed) await send(ports.packet());

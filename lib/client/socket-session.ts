@@ -44,6 +44,7 @@ export class SocketSession {
   /** What was sent after a Blob waits until that is read. */
   readonly #queue: (Blob | Uint8Array)[] = [];
   #ownClose: [code: number, reason: string] | undefined;
+  #hasEndedWriting = false;
   #onRoom: (() => void) | undefined;
 
   constructor(shell: SocketShell, host: SocketHost) {
@@ -92,7 +93,8 @@ export class SocketSession {
     const { socket } = this.#shell;
     socket.url = url;
     socket.readyState = OPEN;
-    socket.send = (data) => this.#send(data);
+    const refuse = socket.send;
+    socket.send = (data) => (this.#hasEndedWriting ? refuse(data) : this.#send(data));
     this.#emit('open');
     this.#readOutgoing().catch(() => this.#close());
   }
@@ -150,6 +152,7 @@ export class SocketSession {
       if (!done) this.#send(value);
       while (this.#resumer.pending >= WINDOW_BYTES || this.#queue.length > 0)
         await new Promise<void>((resolve) => (this.#onRoom = resolve));
+      this.#hasEndedWriting = done;
       if (done) return this.#resumer.end('end');
     }
   }

@@ -30,7 +30,7 @@ export interface ByteSocket extends EventTarget {
   readonly readable: ReadableStream<Uint8Array>;
   /** Writes wait while the service does not read. Closing it ends only this direction. */
   readonly writable: WritableStream<Uint8Array | ArrayBuffer | string>;
-  /** Text is sent as UTF-8. @throws Error `InvalidStateError` before the socket is open */
+  /** Text is sent as UTF-8. @throws Error `InvalidStateError` before the socket is open, or after `writable` was closed */
   send(data: string | ArrayBufferLike | ArrayBufferView | Blob): void;
   /** The service first gets everything that was sent. */
   close(code?: number, reason?: string): void;

@@ -11,7 +11,7 @@ export const PACKET_DATA_BYTES_MAX = 64 * 1_024;
 /** How long a client tries to resume. */
 export const RESUME_MS = 30_000;
 /** How long a node keeps a poll that it has no bytes for. */
-export const POLL_WAIT_MS = 20_000;
+export const POLL_WAIT_MS = 10_000;
 /** Close code: the service cannot be reached, or the connection to it broke. */
 export const SERVICE_FAILED = 4502;
 /** Close code: the node that held the connection to the service has died, or was out of reach for too long. */
@@ -56,11 +56,13 @@ export function encodePacket(head: PacketHead, data: Uint8Array = new Uint8Array
   return packet;
 }
 
-/** It does not check the fields of the head. @throws SyntaxError */
+/** It does not check the fields of the head. @throws Error if the head is not JSON */
 export function decodePacket(packet: Uint8Array): SocketPacket {
   const start = packet.indexOf(NEWLINE) + 1;
-  const head = JSON.parse(new TextDecoder().decode(packet.subarray(0, start))) as PacketHead;
-  return { head, data: packet.subarray(start) };
+  let line = '';
+  for (let i = 0; i < start; i++) line += String.fromCharCode(packet[i]!);
+  // this decodes UTF-8, for which React Native has no TextDecoder
+  return { head: JSON.parse(decodeURIComponent(escape(line))) as PacketHead, data: packet.subarray(start) };
 }
 
 /** One end of the stream. Invariant: acknowledged <= sent <= written. */
@@ -95,9 +97,11 @@ export class StreamEnd {
   write(bytes: Uint8Array): void {
     const { pending } = this;
     if (this.#start + pending + bytes.length > this.#buffer.length) {
-      const larger = new Uint8Array(2 * pending + bytes.length);
-      larger.set(this.#buffer.subarray(this.#start, this.#start + pending));
-      this.#buffer = larger;
+      const kept = this.#buffer.subarray(this.#start, this.#start + pending);
+      const needed = pending + bytes.length;
+      // the array is used again, because allocating takes longer than copying
+      if (2 * needed > this.#buffer.length) this.#buffer = new Uint8Array(3 * pending + bytes.length);
+      this.#buffer.set(kept);
       this.#start = 0;
     }
     this.#buffer.set(bytes, this.#start + pending);
@@ -130,7 +134,8 @@ export class StreamEnd {
     this.#start += freed;
     this.#sent = Math.max(this.#sent, this.#acknowledged);
     this.#peerLimit = Math.max(this.#peerLimit, head.limit);
-    if (this.pending === 0) this.#buffer = new Uint8Array();
+    // the array is freed when the stream is idle, but not between two writes of a busy one
+    if (this.pending + freed + data.length === 0) this.#buffer = new Uint8Array();
     const fresh = data.subarray(this.#received - head.at);
     this.#received += fresh.length;
     return fresh;

@@ -10,6 +10,8 @@ import {
   StreamEnd,
   WINDOW_BYTES,
 } from '../../lib/wire/socket-stream.js';
+import { testWithOpenssl } from '../needs.js';
+import { Authority } from '../node/certificates.js';
 import { startCluster, startNode, until } from '../node/running.js';
 import { numbered, openBy, Recorded, startBalancer, startEcho } from './services.js';
 
@@ -128,4 +130,31 @@ test('an invalid packet is refused, and disturbs nothing else', async (t) => {
   t.is((await client.closed()).code, 4400);
   t.like(await exchange({ key }, 'hello'), { received: 5 });
   t.is(node.stats.internalErrors, 0);
+});
+
+test('a request that is forwarded cannot open a socket, because its origin is not checked', async (t) => {
+  const service = await startEcho(t);
+  const [first, second] = await startCluster(t, 2, { sockets: service.sockets });
+  const body = encodePacket({ at: 0, received: 0, limit: 0 });
+  const response = await fetch(`${first!.url}/v1/socket/service?node=${second!.id}`, { method: 'POST', body });
+  t.like(decodePacket(new Uint8Array(await response.arrayBuffer())).head, { close: [4400] });
+  t.is(service.connections.length, 0);
+});
+
+testWithOpenssl('nodes with certificates forward a socket over TLS', async (t) => {
+  const authority = await Authority.make(t);
+  const options = { ...(await authority.issue('node')), sockets: (await startEcho(t)).sockets };
+  const [holder, other] = await startCluster(t, 2, options);
+  const ca = await authority.readCertificate();
+  const exchange = async (url: string, packet: Uint8Array): Promise<PacketHead> => {
+    const client = await new Recorded(new WebSocket(url, SOCKET_SUBPROTOCOL, { ca })).opened();
+    client.socket.send(packet);
+    await until(() => client.bytes > 0);
+    client.socket.close();
+    return decodePacket(client.chunks[0]!).head;
+  };
+  const head = { at: 0, received: 0, limit: 0 };
+  const { key, node } = await exchange(`${holder!.url}/v1/socket/service`, encodePacket(head));
+  const packet = encodePacket({ ...head, key }, Buffer.from('hello'));
+  t.like(await exchange(`${other!.url}/v1/socket/service?node=${node}`, packet), { received: 5 });
 });

@@ -38,10 +38,11 @@ export interface FaultyBalancer {
   targets: readonly { readonly url: string }[];
   /** Each connection is cut after it has carried this many bytes. */
   bytesUntilCut: () => number;
-  /** Whether it passes on nothing, and closes nothing, of the connections that it has now. */
+  /** The connections that it has now carry nothing more, and stay open. */
   silence(): void;
   cut(): void;
   cuts: number;
+  swallowsUpgrades: boolean;
 }
 
 export async function startBalancer(t: ExecutionContext, targets: FaultyBalancer['targets']): Promise<FaultyBalancer> {
@@ -56,7 +57,7 @@ export async function startBalancer(t: ExecutionContext, targets: FaultyBalancer
       sockets.add(from.on('error', () => undefined));
       from.on('close', () => sockets.delete(from) && !silent.has(from) && to.destroySoon());
       from.on('data', (data) => {
-        if (silent.has(from) || left < 0) return;
+        if (silent.has(from) || left < 0 || (balancer.swallowsUpgrades && /^upgrade:/im.test(String(data)))) return;
         to.write(data.subarray(0, left));
         left -= data.length;
         if (left >= 0) return;
@@ -72,6 +73,7 @@ export async function startBalancer(t: ExecutionContext, targets: FaultyBalancer
     targets,
     bytesUntilCut: () => Number.POSITIVE_INFINITY,
     cuts: 0,
+    swallowsUpgrades: false,
     silence() {
       for (const socket of sockets) silent.add(socket);
     },
@@ -184,4 +186,20 @@ export async function settled(count: () => number): Promise<number> {
     return last > 0 && sameChecks === 40;
   }, 'a count to stop rising');
   return last;
+}
+
+/** More than the buffers of the system hold on the way. */
+export const FLOOD_BYTES = 32 * 1_024 * 1_024;
+export const PIECE = Buffer.alloc(256 * 1_024);
+
+/** Writes as fast as the other side reads. Returns how much it has written so far. */
+export function flood(socket: Socket): () => number {
+  let written = 0;
+  const write = (): void => {
+    written += PIECE.length;
+    if (written < FLOOD_BYTES) socket.write(PIECE, (error) => error || write());
+    else socket.end(PIECE);
+  };
+  write();
+  return () => written;
 }

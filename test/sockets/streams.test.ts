@@ -1,30 +1,26 @@
 /** A socket carries bytes between a client and a TCP service, as a plain WebSocket and over each transport of halod's client. */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import { WebSocket } from 'ws';
 import { createNode } from '../../lib/index.js';
 import { call, startNode, until } from '../node/running.js';
-import { numbered, openBy, openPlain, Recorded, settled, startClient, startEcho, startService } from './services.js';
+import {
+  FLOOD_BYTES,
+  flood,
+  numbered,
+  openBy,
+  openPlain,
+  PIECE,
+  Recorded,
+  settled,
+  startClient,
+  startEcho,
+  startService,
+} from './services.js';
 
 const MiB = 1_024 * 1_024;
-/** More than the buffers of the system hold on the way. */
-const FLOOD_BYTES = 48 * MiB;
-const PIECE = Buffer.alloc(MiB / 4);
-
-/** Writes as fast as the other side reads. Returns how much it has written so far. */
-function flood(socket: Socket): () => number {
-  let written = 0;
-  const write = (): void => {
-    written += PIECE.length;
-    if (written < FLOOD_BYTES) socket.write(PIECE, (error) => error || write());
-    else socket.end(PIECE);
-  };
-  write();
-  return () => written;
-}
 
 for (const way of ['plain', 'websocket', 'sse', 'poll'] as const) {
   test(`${way}: text and bytes reach the service in order, and its answer comes back`, async (t) => {

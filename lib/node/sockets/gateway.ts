@@ -148,8 +148,11 @@ export class SocketGateway {
 
   #finderFor(call: SocketCall): FindTunnel {
     return async ({ head }) => {
-      if (head.key === undefined) return this.#openResumable(call, head);
-      const holder = this.#context.core.membership.get(call.query.get('node') as NodeId);
+      const node = call.query.get('node');
+      if (head.key === undefined && node === null) return this.#openResumable(call, head);
+      // a forwarded request has neither the origin nor the address of its client, so it must not open a socket
+      if (head.key === undefined) return closeFor(new HalodError('bad-request', 'with node, a packet needs a key'));
+      const holder = this.#context.core.membership.get(node as NodeId);
       const lost: SocketClose = [SOCKET_LOST, 'the node that held this socket has died, or no longer has it'];
       return this.#resumable.get(head.key) ?? (holder?.state === 'left' ? NODE_LEAVES : lost);
     };

@@ -13,7 +13,7 @@ import {
 import { Tunnel, type TunnelParts } from './tunnel.js';
 
 /** Longer than a client tries, because the node may notice a break before the client does. */
-const KEEP_MS = RESUME_MS + 15_000;
+const KEEP_MS = RESUME_MS + 10_000;
 /** A client has one poll and one other request, and may have abandoned earlier ones. */
 const WAITING_REQUESTS_MAX = 8;
 
