@@ -29,6 +29,8 @@ const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** The average of an id in `KnownIds`. */
 const ID_BYTES = 18;
+/** A map is rebuilt from time to time as its keys change, which takes a quarter of a second with half a million channels. */
+const CHANNEL_MAPS = 128;
 /** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
 const MESSAGES_ON_COPIES = 32;
 /** A user is heavy if the user's messages take more than this share of the memory for history. */
@@ -54,7 +56,10 @@ export class ChannelStore {
   readonly evictedNames: EvictedNames;
   readonly #ports: StorePorts;
   readonly #slots = new Map<Slot, SlotState>();
-  readonly #channels = new Map<string, Channel>();
+  /** By name, in up to `CHANNEL_MAPS` maps. */
+  readonly #channels: (Map<string, Channel> | undefined)[] = [];
+  #channelCount = 0;
+  #channelBytes = 0;
   /** The last number in each forgotten log, by slot and log, so that no search is needed if a reader's position names the log. */
   readonly #forgotten = new Map<string, number>();
   readonly #reader = new EntryReader();
@@ -79,8 +84,12 @@ export class ChannelStore {
     return this.#slots.values();
   }
 
+  *#allChannels(): Iterable<Channel> {
+    for (const map of this.#channels) if (map !== undefined) yield* map.values();
+  }
+
   get channels(): Iterable<Channel> {
-    return this.#channels.values();
+    return this.#allChannels();
   }
 
   *logs(): Iterable<SlotLog> {
@@ -97,7 +106,7 @@ export class ChannelStore {
   }
 
   get channelCount(): number {
-    return this.#channels.size;
+    return this.#channelCount;
   }
 
   /** The memory that history takes. Eviction, the metric and the number of wanted nodes all use this measure. */
@@ -105,7 +114,7 @@ export class ChannelStore {
     const { entries, deduplicator, deletions } = this;
     const ofEntries = entries.heldBytes + this.#count * ADDRESS_BYTES + entries.idIndexBytes;
     const ofDuplicates = deduplicator.producers * PRODUCER_BYTES + deduplicator.heldIds * ID_BYTES;
-    const ofChannels = this.#channels.size * CHANNEL_BYTES + this.keys.bytes;
+    const ofChannels = this.#channelBytes + this.keys.bytes;
     return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
   }
 
@@ -115,7 +124,7 @@ export class ChannelStore {
   }
 
   channel(name: string): Channel | undefined {
-    return this.#channels.get(name);
+    return this.#channels[this.#ports.slotOf(name) % CHANNEL_MAPS]?.get(name);
   }
 
   log(slot: Slot, id: LogId): SlotLog | undefined {
@@ -147,7 +156,10 @@ export class ChannelStore {
       throw new Contradiction(`channel ${name} arrived in slot ${slot.number}, but belongs to another`);
     }
     const channel = new Channel(name, slot, ruleOf(this.options, name).history, now);
-    this.#channels.set(name, channel);
+    this.#channels[slot.number % CHANNEL_MAPS] ??= new Map();
+    this.#channels[slot.number % CHANNEL_MAPS]!.set(name, channel);
+    this.#channelCount++;
+    this.#channelBytes += CHANNEL_BYTES + name.length;
     slot.addChannel(channel);
     this.#addedBytes += CHANNEL_BYTES;
     return channel;
@@ -290,7 +302,7 @@ export class ChannelStore {
     const last = slot.lastChannel;
     if (last !== null && entry.isOfChannel(last.name)) return last;
     const name = entry.channel;
-    const channel = this.#channels.get(name) ?? this.addChannel(name, slot, now);
+    const channel = this.channel(name) ?? this.addChannel(name, slot, now);
     if (channel.slot !== slot) throw new Contradiction(`channel ${name} arrived in two slots`);
     slot.setLastChannel(channel);
     return channel;
@@ -348,7 +360,9 @@ export class ChannelStore {
     if (channel.length > 0) throw new InvariantBroken(`channel ${channel.name} is forgotten with messages in it`);
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     this.deduplicator.expireProducers(channel, Number.POSITIVE_INFINITY);
-    this.#channels.delete(channel.name);
+    this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
+    this.#channelCount--;
+    this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
     this.slot(channel.slot.number).removeChannel(channel);
     this.#overLimit.delete(channel);
   }
