@@ -314,7 +314,9 @@ export class Router {
 
   async #state(call: Call): Promise<void> {
     const access = await this.#admit(call);
-    const json = await stateJson(await readState(this.#context, await this.#authorizeChannel(call, access), call.quotas));
+    const json = await stateJson(
+      await readState(this.#context, await this.#authorizeChannel(call, access), call.quotas),
+    );
     // check again, because the client may have been kicked meanwhile
     this.#checkChannel(call, access);
     sendJson(call.response, 200, json);

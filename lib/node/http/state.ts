@@ -17,7 +17,10 @@ export async function stateJson({ entries, position, gap }: HistoryResult): Prom
     if (typeof data !== 'string') base64.push(key!);
     values += `${i === 0 ? '' : ','}${JSON.stringify(key)}:${typeof data === 'string' ? data : `"${encodeBase64(data)}"`}`;
     if (values.length > ANSWER_BYTES_MAX)
-      throw new HalodError('too-large', 'the state is too large for one answer; read it in pages, from history with after=state');
+      throw new HalodError(
+        'too-large',
+        'the state is too large for one answer; read it in pages, from history with after=state',
+      );
     if ((i + 1) % LIMITS.statePageKeys === 0) await setImmediate();
   }
   const rest = { ...(base64.length > 0 && { base64 }), position: formatPosition(position), gap };
