@@ -190,6 +190,12 @@ export class Delivery {
           this.#deliver(channel, entries.at(address).toEntry(log.id, channel.name, channel.othersInHead(log)), now);
       }
     }
+    for (const part of isBehind ? [] : channel.parts) {
+      // other nodes have removed the last entries of this log before they came here
+      const endsWithHole =
+        part.last > part.deliveredUpTo && entries.addressOf(channel, part.log, part.last) === undefined;
+      if (endsWithHole && channel.setDelivered(part, part.last)) this.addGap(channel, now);
+    }
     channel.setBehind(isBehind);
     if (isBehind) this.#heldUp.set(channel.slot, (this.#heldUp.get(channel.slot) ?? new Set()).add(channel));
   }
