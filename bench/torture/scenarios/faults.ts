@@ -7,6 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Message } from '../../../lib/client/index.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Payload } from '../clients/log.js';
+import { TortureKeys } from '../harness/keys.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { TortureVisitors } from '../harness/visitors.js';
 import { settleAndCheck, type TortureScenario } from '../scenario.js';
@@ -37,6 +38,7 @@ export const faults: TortureScenario = {
     if (!testbed.network.canCut) say('without partitions, which need root');
     const visitors = new TortureVisitors(testbed.cluster, new SeededRandom(seed, 1));
     testbed.onFault = (fault, nodes) => visitors.onFault(fault, nodes);
+    const keys = new TortureKeys(testbed.cluster, new SeededRandom(seed, 2));
     testbed.app.start(testbed.cluster.urls, seed);
     const nemesis = new Nemesis(testbed, random);
     await nemesis.run(performance.now() + minutes * 60_000, say);
@@ -45,6 +47,7 @@ export const faults: TortureScenario = {
     say('calm: all nodes agree');
     await pause(1_000); // publishing goes on a little longer, now without faults
     const visited = await visitors.finish();
+    const keyed = await keys.finish();
     const online = await testbed.app.finish(allReaders);
     const unacked = new Set<string>();
     const { figures, ...verdict } = await settleAndCheck(testbed, LAST_DELIVERY_TIMEOUT_MS, {
@@ -52,14 +55,15 @@ export const faults: TortureScenario = {
         if (event.kind === 'pub-unknown' || event.kind === 'pub-fail') unacked.add(`${event.ch} ${event.p} ${event.n}`);
       },
     });
-    const failures = [...verdict.failures, ...visited.failures, ...online.failures];
+    const failures = [...verdict.failures, ...visited.failures, ...keyed.failures, ...online.failures];
     // over HTTP, the order of messages is not guaranteed
     const orderedPublishers = new Set(publishers.filter(({ via }) => via !== 'http').map(({ name }) => name));
     let listed = 0;
     for (const room of channels) listed += await checkHistory(testbed, room, orderedPublishers, unacked, failures);
     const counts = [...nemesis.counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
     const history = { name: 'messages that every node lists at the end', value: listed };
-    return { failures, figures: [...counts, ...figures, ...visited.figures, ...online.figures, history] };
+    const others = [visited, keyed, online].flatMap((outcome) => outcome.figures);
+    return { failures, figures: [...counts, ...figures, ...others, history] };
   },
 };
 

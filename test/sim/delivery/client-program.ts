@@ -12,7 +12,9 @@ import { CLOSED_ABNORMALLY } from '../../../lib/wire/errors.js';
 import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
 import type { Presence } from '../../../lib/wire/queries.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
+import type { StateWrite } from '../checkers/state.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
+import { KeyUser } from './key-users.js';
 import type { StreamMessage } from './node-program.js';
 
 export interface ClientPlan {
@@ -32,6 +34,8 @@ export interface ClientPlan {
   readonly typing?: boolean;
   /** Each subscription begins with this many of the newest messages. */
   readonly last?: number;
+  /** It sets keys and edits messages, instead of publishing to `writes`: see key-users.ts. */
+  readonly usesKeys?: boolean;
   /** Whether the client subscribes with presence. */
   readonly presence?: boolean;
   /**
@@ -50,6 +54,8 @@ export interface ClientWorld {
   /** Whether clients may publish now. */
   isPublishing(): boolean;
   record(event: HistoryBody): void;
+  /** With `usesKeys`: filled with what all clients write. */
+  readonly stateWrites?: StateWrite[];
   /** With `presence`: the members of a channel have changed. */
   onMembersChange?(client: string, channel: string, change: MembersChange): void;
 }
@@ -68,6 +74,7 @@ interface Stream {
 export class ClientProgram implements Program {
   readonly id: string;
   readonly generation: number;
+  readonly keys: KeyUser | null;
   readonly #plan: ClientPlan;
   readonly #world: ClientWorld;
   readonly #ports: ProcessPorts;
@@ -98,6 +105,7 @@ export class ClientProgram implements Program {
     this.#ports = ports;
     this.id = `client-${ports.host}`;
     this.generation = 1;
+    this.keys = plan.usesKeys ? new KeyUser(plan.user, world.stateWrites!, ports.random) : null;
     this.#publisher = `${this.id}.0`;
     this.#core = this.#newCore(undefined);
   }
@@ -236,7 +244,8 @@ export class ClientProgram implements Program {
   #subscribe(now: number): void {
     for (const channel of this.#plan.reads) {
       const restored = this.#exported !== undefined;
-      this.#world.record({ kind: 'sub', client: this.#reader, ch: channel, after: restored ? 'position' : 'now' });
+      if (this.keys === null)
+        this.#world.record({ kind: 'sub', client: this.#reader, ch: channel, after: restored ? 'position' : 'now' });
       const members = this.#plan.presence ? new ChannelMembers(undefined, now) : null;
       this.#core.subscribe(channel, restored ? undefined : startWithLast(this.#plan.last ?? 0), members);
     }
@@ -253,6 +262,7 @@ export class ClientProgram implements Program {
   #publish(now: number): void {
     this.#publishAt = now + this.#plan.everyMs * (0.5 + this.#ports.random.next());
     if (!this.#world.isPublishing() || this.#core.pending >= this.#plan.window) return;
+    if (this.keys !== null) return this.keys.write(this.#core, now);
     const ch = this.#plan.writes[Math.floor(this.#ports.random.next() * this.#plan.writes.length)]!;
     const { idShare = 0 } = this.#plan;
     const hasId = idShare > 0 && this.#ports.random.next() < idShare;
@@ -308,11 +318,15 @@ export class ClientProgram implements Program {
         },
         requestToken: () => undefined,
         onState: (state) => record({ kind: 'state', client: this.id, state: state.state, reason: state.reason }),
-        onMessage: (ch, m) => this.#onMessage(ch, m),
+        onMessage: (ch, m) => (this.keys === null ? this.#onMessage(ch, m) : this.keys.onMessage(ch, m)),
         onGap: ({ channel, reason, position }) =>
-          record({ kind: 'gap', client: this.#reader, ch: channel, reason, position }),
+          this.keys !== null
+            ? this.keys.onGap(channel)
+            : record({ kind: 'gap', client: this.#reader, ch: channel, reason, position }),
         onSubscribed: (ch, position, recovered) =>
-          record({ kind: 'subscribed', client: this.#reader, ch, position, recovered }),
+          this.keys !== null
+            ? this.keys.onSubscribed(ch)
+            : record({ kind: 'subscribed', client: this.#reader, ch, position, recovered }),
         onMembers: (channel, change) => this.#world.onMembersChange?.(this.id, channel, change),
         onSubscriptionEnd: () => undefined,
         onProblem: (error) => record({ kind: 'node', node: this.id, event: 'problem', detail: error.message }),
@@ -337,6 +351,7 @@ export class ClientProgram implements Program {
 
   /** Publishes the typing notices, and does what the core has requested in this turn. */
   #endTurn(now: number): void {
+    if (this.#awayUntil === 0) this.keys?.load(this.#core, now);
     for (const ch of this.#typingIn.splice(0)) {
       if (this.#awayUntil === 0)
         this.#core.publish({ channel: ch, data: TYPING, kind: 'ephemeral' }, () => undefined, now);

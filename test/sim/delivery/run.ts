@@ -7,6 +7,7 @@ import { TIMINGS } from '../../../lib/core/membership/options.js';
 import { decodeFrame } from '../../../lib/wire/peer-frame.js';
 import { type CheckOptions, HistoryChecker } from '../checkers/checker.js';
 import type { HistoryBody, HistoryEvent } from '../checkers/history.js';
+import { checkState, type StateWrite } from '../checkers/state.js';
 import type { HistoryCounts } from '../checkers/verdict.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
@@ -14,6 +15,7 @@ import type { ProcessPorts, Program } from '../world-hosts.js';
 import type { CallMessage } from './calls.js';
 import { type ClientPlan, ClientProgram, type ClientWorld } from './client-program.js';
 import { HistoryReads } from './history-reads.js';
+import { KEYED_PREFIX, ownersView } from './key-users.js';
 import { DeliveryNodeProgram, nameOf, type StreamMessage } from './node-program.js';
 import { PollingProgram } from './polling-program.js';
 import { checkRecovery } from './recovery.js';
@@ -69,6 +71,8 @@ const MAY_RECOVER: ReadonlySet<string> = new Set([
   'unserved',
   'unlisted',
   'different-listings',
+  'value-lost',
+  'state-differs',
 ]);
 /** After this time, the process of every leaving node has ended. */
 const LEAVE_TIMEOUT_MS = 9_000;
@@ -91,6 +95,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
   const historyMax = scenario.channels.history.messages;
   const hosts = nodes + clients.length;
   let isPublishing = true;
+  const stateWrites: StateWrite[] = [];
   const record = (body: HistoryBody): void => {
     const event: HistoryEvent = { t: world.now, ...(scenario.losesFrames ? withoutGapPosition(body) : body) };
     observer.onEvent?.(event);
@@ -130,7 +135,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
               record({ kind: 'node', node: `${host}`, event: topic, detail: text });
             },
             onStored: (entry) => {
-              if (entry.channel.startsWith(VISITED_PREFIX)) return;
+              if (entry.channel.startsWith(VISITED_PREFIX) || entry.channel.startsWith(KEYED_PREFIX)) return;
               const [p, n] = nameOf(entry);
               record({ kind: 'stored', ch: entry.channel, p, n, at: `${entry.logId}.${entry.s.toString(36)}` });
             },
@@ -139,6 +144,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
               return (isDone) => record({ kind: 'deletion', ch, askedAt, isDone });
             },
             onRemoved: (host, { channel, lid, s, left = historyMax }) => {
+              if (channel.startsWith(KEYED_PREFIX)) return;
               // this event justifies gaps, so it is only recorded in runs that expect gaps
               if (scenario.expectsGaps) record({ kind: 'evict', ch: channel, lid, s });
               // only owners report `left`
@@ -160,6 +166,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
         now: () => world.now,
         isPublishing: () => isPublishing,
         record,
+        stateWrites,
       };
       return newClient(plan, clientWorld, ports);
     },
@@ -179,7 +186,8 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
     world.run(world.now + scenario.recoveryMs - PUBLISHING_AFTER_FAULTS_MS);
     checkRecovery(world, scenario, violations);
     if (visitors !== null) eventCounts.set('arrival', visitors.judge(violations));
-    const unanswered = historyReads.readAllChannels();
+    if (stateWrites.length > 0) violations.push(...checkKeys(world, stateWrites));
+    const unanswered = stateWrites.length > 0 ? 0 : historyReads.readAllChannels();
     if (unanswered > 0) violations.push({ rule: 'liveness', what: `${unanswered} queries for history have no answer` });
   } catch (error) {
     violations.push({ rule: 'crash', what: error instanceof Error ? (error.stack ?? error.message) : String(error) });
@@ -189,7 +197,15 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
     if (!scenario.losesFrames || !EXCUSED_IF_FRAMES_ARE_LOST.has(kind)) violations.push({ rule: kind, what: detail });
   }
   for (const [name, times] of world.faultCounts) eventCounts.set(name, times);
-  return { scenario, violations, hash: world.trace.hash, counts: verdict.counts, eventCounts };
+  const acknowledged = verdict.counts.acknowledged + stateWrites.filter(({ outcome }) => outcome === 'stored').length;
+  return { scenario, violations, hash: world.trace.hash, counts: { ...verdict.counts, acknowledged }, eventCounts };
+}
+
+function checkKeys(world: World, writes: readonly StateWrite[]): DeliveryViolation[] {
+  const programs = world.hosts.map((host) => host.process?.program);
+  const cores = programs.filter((program) => program instanceof DeliveryNodeProgram).map(({ core }) => core);
+  const clients = programs.filter((program) => program instanceof ClientProgram);
+  return checkState(writes, ownersView(cores), new Map(clients.map(({ id, keys }) => [id, keys!.view])));
 }
 
 function checkOptionsOf({

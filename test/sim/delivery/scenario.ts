@@ -10,6 +10,7 @@ import type { Fault, Trigger } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';
 import { CROWDED_PROFILES, isCrowded, makeCrowded } from './crowded.js';
+import { EDITED_CHANNEL, KEYED_PREFIX, STATE_CHANNELS } from './key-users.js';
 import {
   awayTimes,
   cutOff,
@@ -36,6 +37,7 @@ export const DELIVERY_PROFILES = [
   'leaky',
   'outage',
   'arrivals',
+  'keys',
 ] as const;
 export type DeliveryProfile = (typeof DELIVERY_PROFILES)[number];
 
@@ -57,6 +59,7 @@ const LONG_PROFILES: ReadonlySet<DeliveryProfile> = new Set(['quiet', 'planned',
 export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): DeliveryScenario {
   if (isCrowded(profile)) return makeCrowded(seed, profile);
   if (profile === 'arrivals') return withArrivals(seed);
+  if (profile === 'keys') return withKeys(seed);
   // streams 5 and 6 of random numbers are independent, so a change to the HTTP clients does not affect the rest
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick(NODE_COUNTS[profile] ?? [2, 3, 3, 3, 5, 5]);
@@ -88,6 +91,30 @@ export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): De
     // if the answer to `connect` is lost, a client only tries again after its connect timeout
     recoveryMs: profile === 'leaky' ? CLIENT_LIMITS.connectMs + 15_000 : 25_000,
     expectsGaps: smallHistory,
+  };
+}
+
+/** The faults of another profile, with clients that set keys and edit messages. Most values soon leave the history. */
+function withKeys(seed: number): DeliveryScenario {
+  const profiles = ['quiet', 'planned', 'outage', 'noisy', 'split', 'cut-off', 'triggered'] as const;
+  const base = makeDeliveryScenario(seed, profiles[seed % profiles.length]!);
+  const rules = STATE_CHANNELS.map((pattern) => {
+    const history = { messages: Number(pattern.slice(KEYED_PREFIX.length)), bytes: 1 << 24, ageMs: 3_600_000 };
+    return { pattern, history, hasPresence: true };
+  });
+  const reads = [...STATE_CHANNELS, EDITED_CHANNEL];
+  const plan = { reads, writes: reads, last: 1_000, usesKeys: true };
+  return {
+    ...base,
+    profile: 'keys',
+    channels: { ...base.channels, history: CHANNELS_DEFAULTS.history, rules, formerHolderMs: 1_000 },
+    clients: Array.from({ length: 7 }, (_, i) => ({
+      ...plan,
+      user: `keeper${i}`,
+      everyMs: 60 + 40 * i,
+      window: 1 + i,
+    })),
+    expectsGaps: true,
   };
 }
 

@@ -27,5 +27,6 @@ export const REGRESSIONS: readonly (readonly [number, DeliveryProfile, string])[
   ],
   [70080, 'crowded', 'history listed a message twice if three owners had stored it'],
   [75302, 'crowded', 'the checker did not allow a repeated message after retention removed one of its two entries'],
+  [16, 'keys', 'a new owner never moved readers past the removed end of an earlier log'],
   [35, 'triggered', 'the scenario stopped more nodes than halod promises to survive'],
 ];
