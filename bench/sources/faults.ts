@@ -6,7 +6,7 @@ import { freePort } from '../harness/servers.js';
 import { TortureCluster, until } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
 import type { TortureNode } from '../torture/harness/node-process.js';
-import type { Order, Queue } from './queues.js';
+import type { Order, TestedQueue } from './queues.js';
 
 export interface FaultsOutcome {
   readonly received: number;
@@ -28,7 +28,11 @@ export async function sourcesAt(url: string): Promise<SourceStatus[]> {
 }
 
 /** `report` is called with each fault. */
-export async function runFaults(queue: Queue, entries: number, report: (line: string) => void): Promise<FaultsOutcome> {
+export async function runFaults(
+  queue: TestedQueue,
+  entries: number,
+  report: (line: string) => void,
+): Promise<FaultsOutcome> {
   // readers that connect again must find everything in the history, or they would rightly report gaps
   const history = ['--history', String(entries), '--history-bytes', '64MiB'];
   const options = ['--preset', 'local', ...history, '--sources', JSON.stringify([await queue.create(NAME)])];
@@ -41,7 +45,7 @@ export async function runFaults(queue: Queue, entries: number, report: (line: st
 }
 
 class FaultRun {
-  readonly #queue: Queue;
+  readonly #queue: TestedQueue;
   readonly #cluster: TortureCluster;
   readonly #report: (line: string) => void;
   /** A node keeps its port, so that clients and former members find it again. */
@@ -53,7 +57,7 @@ class FaultRun {
   #writing = Promise.resolve();
   #onReceived = (): void => undefined;
 
-  constructor(queue: Queue, cluster: TortureCluster, report: (line: string) => void) {
+  constructor(queue: TestedQueue, cluster: TortureCluster, report: (line: string) => void) {
     this.#queue = queue;
     this.#cluster = cluster;
     this.#report = report;

@@ -9,7 +9,7 @@ import { percentiles, printed } from '../harness/stats.js';
 import { TortureCluster, until } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
 import { sourcesAt } from './faults.js';
-import { KAFKA_PARTITIONS, type Order, QUEUE_NAMES, QUEUES, type Queue, type QueueName } from './queues.js';
+import { KAFKA_PARTITIONS, type Order, QUEUE_NAMES, QUEUES, type QueueName, type TestedQueue } from './queues.js';
 
 interface Options {
   readonly sources: QueueName[];
@@ -67,7 +67,7 @@ function publishAll(sender: Publisher, orders: readonly Order[]): Promise<void> 
   });
 }
 
-async function measure(queue: Queue, cluster: TortureCluster, { entries, commits }: Options) {
+async function measure(queue: TestedQueue, cluster: TortureCluster, { entries, commits }: Options) {
   await cluster.startAll(3);
   await until('the source runs', PATIENCE_MS, async () => (await sourcesAt(cluster.urls[0]!))[0]?.state === 'running');
   const [client, sender, watcher] = [connect(cluster.urls), publisher(cluster.urls), new Watcher()];

@@ -14,7 +14,7 @@ export interface Order {
   readonly text?: string;
 }
 
-export interface Queue {
+export interface TestedQueue {
   readonly server: Server;
   /** Creates a table, stream or topic, and returns the source of the same name that reads it. */
   create(name: string): Promise<SourceOptions>;
@@ -56,7 +56,7 @@ export function insert(client: pg.Pool | pg.PoolClient, table: string, values: r
   return client.query(`insert into ${table} (data) select * from jsonb_array_elements($1)`, [JSON.stringify(values)]);
 }
 
-export class PostgresQueue implements Queue {
+export class PostgresQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly pool: pg.Pool;
@@ -97,7 +97,7 @@ export class PostgresQueue implements Queue {
   }
 }
 
-export class RedisQueue implements Queue {
+export class RedisQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly #client;
@@ -148,7 +148,7 @@ function recordsOf(topic: string, orders: readonly Order[]) {
   }));
 }
 
-export class KafkaQueue implements Queue {
+export class KafkaQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly library: KafkaLibrary;
@@ -229,7 +229,7 @@ function loadKafka(): Promise<KafkaLibrary> {
   return import('@platformatic/kafka');
 }
 
-async function connected<Q extends Queue>(queue: Q): Promise<Q> {
+async function connected<Q extends TestedQueue>(queue: Q): Promise<Q> {
   await queue.connect();
   return queue;
 }

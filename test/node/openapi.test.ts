@@ -49,6 +49,7 @@ const REQUESTS: Partial<Record<CallName, { path: string; body?: unknown }>> = {
   locate: { path: '/v1/locate/room' },
   user: { path: '/v1/user' },
   cluster: { path: '/v1/cluster' },
+  sources: { path: '/v1/sources' },
   disconnect: { path: '/v1/disconnect', body: { user: 'bob' } },
   kick: { path: '/v1/kick', body: { user: 'bob', channel: 'room' } },
   revoke: { path: '/v1/revoke', body: { user: 'bob' } },

@@ -2,7 +2,7 @@
 import test, { type ExecutionContext } from 'ava';
 import { freePort } from '../../bench/harness/servers.js';
 import { runFaults, sourcesAt } from '../../bench/sources/faults.js';
-import type { Order, Queue } from '../../bench/sources/queues.js';
+import type { Order, TestedQueue } from '../../bench/sources/queues.js';
 import { ARE_INSTALLED, HOW_TO_INSTALL } from '../../bench/sources/servers.js';
 import { TortureCluster, until } from '../../bench/torture/harness/cluster.js';
 import { LoopbackNetwork } from '../../bench/torture/harness/network.js';
@@ -19,7 +19,7 @@ export const testWithServers = testsThatNeed(ARE_INSTALLED, HOW_TO_INSTALL);
 export const orders = (...numbers: number[]): Order[] => numbers.map((n) => ({ to: 0, n }));
 
 /** Starts the server once for all tests of a file. The returned function gives it. */
-export function shareQueue<Q extends Queue>(open: () => Promise<Q>): () => Q {
+export function shareQueue<Q extends TestedQueue>(open: () => Promise<Q>): () => Q {
   let queue: Q | undefined;
   test.before(async () => {
     if (ARE_INSTALLED) queue = await open();
@@ -84,7 +84,7 @@ export class Reading {
 }
 
 /** The tests that are the same for all servers. */
-export function testAsEverySource(queue: () => Queue): void {
+export function testAsEverySource(queue: () => TestedQueue): void {
   testWithServers('a refused login is retried and shown, without the password', async (t) => {
     const source = await queue().create('refused');
     const url = (source as { url: string }).url.replace('sesame', 'hunter2');

@@ -8,7 +8,7 @@ export const LONG_CHANNELS = ['--history', '1000000', '--history-bytes', '1024Mi
 export const KILOBYTE = '.'.repeat(920);
 export const SHORT_TEXT = 'a line of chat, about as long as most are';
 
-export interface Message {
+export interface FillerMessage {
   readonly channel: string;
   readonly data: string;
   readonly id?: string;
@@ -18,7 +18,7 @@ export interface Message {
 export async function publishAll(
   bed: ScaleBed,
   count: number,
-  messageOf: (i: number) => Message,
+  messageOf: (i: number) => FillerMessage,
   batchSize = 1_000,
 ): Promise<string[]> {
   const positions: string[] = [];

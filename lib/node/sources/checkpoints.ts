@@ -21,7 +21,7 @@ export interface NumberedMessage extends SourceMessage {
 }
 
 /** How far a source has come. */
-export interface Progress {
+export interface SourceProgress {
   readonly position?: unknown;
   readonly skipped: number;
   readonly losses: number;
@@ -30,7 +30,7 @@ export interface Progress {
 }
 
 /** Every entry up to `position` is published, or is among `messages`. */
-export interface Checkpoint extends Progress {
+export interface Checkpoint extends SourceProgress {
   readonly publisher: string;
   readonly messages: readonly NumberedMessage[];
 }

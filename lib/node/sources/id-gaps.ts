@@ -1,12 +1,12 @@
 /** How far a table has been read whose rows may commit in another order than that of their ids. */
 
 /** The ids from one to the other, both included. They are texts because they have 64 bits. */
-export type Gap = readonly [from: string, to: string];
+export type IdGap = readonly [from: string, to: string];
 
 /** All rows up to the id `last` were read, except those in `gaps`, which are in rising order. */
 export interface ReadIds {
   readonly last: string;
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly IdGap[];
 }
 
 /** The same `gaps` are returned unless they change, so that most rows cost no copy. */
@@ -14,13 +14,13 @@ export function withId({ last, gaps }: ReadIds, id: string): ReadIds {
   const n = BigInt(id);
   const next = BigInt(last) + 1n;
   if (n >= next) return { last: id, gaps: n === next ? gaps : [...gaps, ...between(next, n - 1n)] };
-  const split = (gap: Gap): Gap[] => {
+  const split = (gap: IdGap): IdGap[] => {
     const [from, to] = [BigInt(gap[0]), BigInt(gap[1])];
     return n < from || n > to ? [gap] : [...between(from, n - 1n), ...between(n + 1n, to)];
   };
   return { last, gaps: gaps.flatMap(split) };
 }
 
-function between(from: bigint, to: bigint): Gap[] {
+function between(from: bigint, to: bigint): IdGap[] {
   return from <= to ? [[String(from), String(to)]] : [];
 }

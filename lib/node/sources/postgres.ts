@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from 'pg';
 import type { SourceBatch, SourceEntry } from '../../config/source.js';
 import { ANSWER_TIMEOUT_MS, loadLibrary } from './client-library.js';
-import { type Gap, type ReadIds, withId } from './id-gaps.js';
+import { type IdGap, type ReadIds, withId } from './id-gaps.js';
 import { fieldsIn } from './message.js';
 import { describeTable, type OutboxRow, OutboxTable } from './postgres-table.js';
 import type { Source } from './read-ahead.js';
@@ -135,7 +135,7 @@ class OutboxReader {
     if (closed.length === 0) return undefined;
     this.#position = { ...this.#position, gaps: gaps.slice(closed.length) };
     // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
-    const [from, to]: Gap = closed[0]!;
+    const [from, to]: IdGap = closed[0]!;
     if (from === '1' || (await this.#table.hasRowBefore(from))) return undefined;
     return `the ids ${from} to ${to} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
   }

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeContext } from '../node-context.js';
-import { type Checkpoint, Checkpoints, type Progress } from './checkpoints.js';
+import { type Checkpoint, Checkpoints, type SourceProgress } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 import { NumberedPublisher } from './numbered-publisher.js';
 import { type Item, ReadAhead, type Source } from './read-ahead.js';
@@ -29,7 +29,7 @@ export class SourceRun {
   readonly #checkpoints: Checkpoints;
   readonly #reader: ReadAhead;
   readonly #publisher: NumberedPublisher;
-  #progress: Progress = { skipped: 0, losses: 0, notice: null };
+  #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
   #inFlight = 0;
   /** Why the cluster does not take the messages in flight. */
   #waitsFor: string | null = null;

@@ -1,7 +1,7 @@
 /** A node whose memory for history is full has to make room for each new message. */
 import type { ScaleBed } from '../bed.js';
 import type { Outcome, ScaleCase } from '../case.js';
-import { KILOBYTE, type Message, metric, peakMemoryMiB, publishAll, SHORT_TEXT } from '../history.js';
+import { type FillerMessage, KILOBYTE, metric, peakMemoryMiB, publishAll, SHORT_TEXT } from '../history.js';
 
 const MESSAGES = 50_000;
 const FILL_STEP = 10_000;
@@ -11,9 +11,13 @@ function memoryMaxMiB(historyMiB: number): number {
   return 250 + 3 * historyMiB;
 }
 
-async function publishToFullNode(bed: ScaleBed, sizeMiB: number, messageOf: (i: number) => Message): Promise<Outcome> {
+async function publishToFullNode(
+  bed: ScaleBed,
+  sizeMiB: number,
+  messageOf: (i: number) => FillerMessage,
+): Promise<Outcome> {
   let sent = 0;
-  const next = (): Message => messageOf(sent++);
+  const next = (): FillerMessage => messageOf(sent++);
   while ((await metric(bed, 'halod_evicted_total')) === 0) await publishAll(bed, FILL_STEP, next);
   const measurement = await bed.measure(async () => (await publishAll(bed, MESSAGES, next, 100)).length);
   const historyMiB = (await metric(bed, 'halod_history_bytes')) / 2 ** 20;
@@ -53,7 +57,10 @@ export const compaction: ScaleCase = {
   title: 'Memory and journal are compacted',
   onDisk: true,
   async run(bed, size) {
-    const messageOf = (i: number): Message => ({ channel: i % 4 === 0 ? `kept:${i % 4_000}` : 'busy', data: KILOBYTE });
+    const messageOf = (i: number): FillerMessage => ({
+      channel: i % 4 === 0 ? `kept:${i % 4_000}` : 'busy',
+      data: KILOBYTE,
+    });
     // the journal is rewritten from 64 MiB on
     const count = Math.max(100_000, size * 2_000);
     const measurement = await bed.measure(async () => (await publishAll(bed, count, messageOf, 100)).length);
