@@ -1,5 +1,6 @@
 /** The comparison as a page: ratios, all figures, estimated resources for more users, and how each system was configured. */
-import type { Cell, Comparison } from './comparison.js';
+import { type Cell, type Comparison, figuresOf, ratioOf } from './comparison.js';
+import { summaryOf } from './comparison-summary.js';
 import type { Chart } from './harness/chart.js';
 import { type Report, type ResultFiles, table } from './harness/report.js';
 import { percentile, printed, printedRuns } from './harness/stats.js';
@@ -10,29 +11,12 @@ import type { Workload } from './workloads/workload.js';
 
 const OTHER_CORES = { key: 'otherCores', title: 'cores used by other processes' } as const;
 
-/** The values of one figure, from all runs that have it. */
-export function figuresOf(cell: Cell | undefined, key: string): number[] {
-  const values = cell?.runs.map(({ figures }) => figures[key]) ?? [];
-  return values.filter((value): value is number => Number.isFinite(value));
-}
-
 function cellOf({ cells }: Comparison, workload: Workload, variant: string, system: string): Cell | undefined {
   return cells.find((cell) => cell.workload === workload.name && cell.variant === variant && cell.peer === system);
 }
 
 function titleOf(name: string): string {
   return SYSTEMS.find((system) => system.name === name)?.title ?? name;
-}
-
-/** Median of the ratios of all rounds. In each round, all systems ran once, within minutes of each other. */
-function ratioOf(own: readonly number[], other: readonly number[]): string {
-  // if a run has failed, nobody knows in which round, so compare the medians
-  const ratios =
-    own.length === other.length
-      ? own.map((value, round) => value / other[round]!)
-      : [percentile(own, 0.5) / percentile(other, 0.5)];
-  const finite = ratios.filter(Number.isFinite);
-  return finite.length === 0 ? '' : printed(percentile(finite, 0.5));
 }
 
 /** A table that compares halod with the other systems, or the first system with the rest if halod was not measured. */
@@ -46,7 +30,7 @@ function ratios(comparison: Comparison): string {
         const own = figuresOf(cellOf(comparison, workload, name, base.name), key);
         const ratiosToOthers = others.map((system) =>
           ratioOf(own, figuresOf(cellOf(comparison, workload, name, system.name), key)),
-        );
+        ).map((ratio) => (Number.isNaN(ratio) ? '' : printed(ratio)));
         const { title, better } = workload.columns.find((column) => column.key === key)!;
         const isEmpty = ratiosToOthers.every((ratio) => ratio === '');
         return isEmpty ? [] : [[`${workload.name}, ${name}: ${title}`, better!, ...ratiosToOthers]];
@@ -127,9 +111,11 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
     system.configuration,
     versions(system.name).join(', '),
   ]);
+  const summary = summaryOf(comparison);
   const page = [
     '# halod compared with other systems',
     'Servers and generator share the cores; everything is on 127.0.0.1. Figures are the median (smallest..largest) of the runs. How they are measured: [benchmarks](../../docs/benchmarks.md).',
+    ...(summary === undefined ? [] : ['## Summary', summary.text, files.chartLink('summary')]),
     '## Ratios',
     'The ratio is computed for each round of runs; shown is the median of all rounds.',
     ratios(comparison),
@@ -140,8 +126,6 @@ export function comparisonReport(comparison: Comparison, files: ResultFiles): Re
     '## Configuration',
     table(['', 'guarantee', 'configuration', 'versions'], configuration),
   ].join('\n\n');
-  return {
-    page,
-    charts: Object.fromEntries(measured.map((workload) => [workload.name, chartOf(comparison, workload)])),
-  };
+  const charts = Object.fromEntries(measured.map((workload) => [workload.name, chartOf(comparison, workload)]));
+  return { page, charts: summary === undefined ? charts : { summary: summary.chart, ...charts } };
 }

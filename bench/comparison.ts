@@ -3,7 +3,7 @@
  * machine affects all of them alike. A failed run is reported and counted, never silently repeated.
  */
 import type { Progress } from './harness/progress.js';
-import { printed } from './harness/stats.js';
+import { percentile, printed } from './harness/stats.js';
 import type { RunOutcome } from './harness/testbed.js';
 import { Testbed } from './harness/testbed.js';
 import type { ComparedSystem, Versions } from './peers/system.js';
@@ -31,6 +31,22 @@ export interface ComparisonJob {
   readonly workload: Workload;
   readonly variant: Variant;
   readonly system: ComparedSystem;
+}
+
+/** The values of one figure, from all runs that have it. */
+export function figuresOf(cell: Cell | undefined, key: string): number[] {
+  const values = cell?.runs.map(({ figures }) => figures[key]) ?? [];
+  return values.filter((value): value is number => Number.isFinite(value));
+}
+
+/** Median of the ratios of all rounds. In each round, all systems ran once, within minutes of each other. NaN if there is none. */
+export function ratioOf(own: readonly number[], other: readonly number[]): number {
+  // if a run has failed, nobody knows in which round, so compare the medians
+  const ratios =
+    own.length === other.length
+      ? own.map((value, round) => value / other[round]!)
+      : [percentile(own, 0.5) / percentile(other, 0.5)];
+  return percentile(ratios.filter(Number.isFinite), 0.5);
 }
 
 export function jobsOf(workloads: readonly Workload[], systems: readonly ComparedSystem[]): ComparisonJob[] {
@@ -65,7 +81,7 @@ export async function runAll(
         try {
           const outcome = await runOnce(job, options);
           cells[index]!.runs.push(outcome);
-          progress.done(`${label}: ${summaryOf(job.workload, outcome)}`);
+          progress.done(`${label}: ${progressLine(job.workload, outcome)}`);
         } catch (error) {
           cells[index]!.failures.push((error as Error).message);
           progress.done(`${label}: FAILED: ${(error as Error).message}`);
@@ -88,7 +104,7 @@ async function runOnce({ variant, system }: ComparisonJob, options: WorkloadOpti
 }
 
 /** A line that shows progress: the first four figures, all faults, and the first problem. */
-function summaryOf({ columns }: Workload, { figures, faults, problems }: RunOutcome): string {
+function progressLine({ columns }: Workload, { figures, faults, problems }: RunOutcome): string {
   const measured = columns.filter(({ key }) => figures[key] !== undefined).slice(0, 4);
   const figureTexts = measured.map(({ key, title }) => `${title} ${printed(figures[key]!)}`);
   const faultTexts = Object.entries(faults).flatMap(([name, count]) => (count > 0 ? [`${count} ${name}`] : []));

@@ -4,7 +4,7 @@ import { type ComparedSystem, scriptCommand, startNodes } from './system.js';
 
 export const rawWs: ComparedSystem = {
   name: 'raw-ws',
-  title: 'raw ws, one node',
+  title: 'bare node:http and ws',
   guarantee: 'none',
   configuration:
     'one Node.js process, `ws` 8, a Map from channel to sockets, one `send` per message; no cluster, no history',

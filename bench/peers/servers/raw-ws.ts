@@ -15,7 +15,16 @@ function publish(batch: Buffer): void {
   }
 }
 
-const http = createServer();
+/** Takes one message in a request, as JSON. */
+const http = createServer((request, response) => {
+  const chunks: Buffer[] = [];
+  request.on('data', (chunk: Buffer) => chunks.push(chunk));
+  request.on('end', () => {
+    const { channel, data } = JSON.parse(Buffer.concat(chunks).toString()) as { channel: string; data: unknown };
+    for (const socket of readers.get(channel) ?? []) socket.send(JSON.stringify(data));
+    response.writeHead(200, { 'content-type': 'application/json', 'content-length': 2 }).end('{}');
+  });
+});
 new WebSocketServer({ server: http, perMessageDeflate: false }).on('connection', (socket, request) => {
   const url = new URL(request.url ?? '/', 'http://localhost');
   if (url.pathname === '/publish') {

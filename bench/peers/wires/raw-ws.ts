@@ -24,4 +24,6 @@ export const rawWs: Wire = {
       flush: () => socket.sendInPlace(batch.take()),
     };
   },
+
+  request: (channel, payload) => ({ path: '/', body: `{"channel":"${channel}","data":${payload}}` }),
 };
