@@ -28,9 +28,9 @@ function ratios(comparison: Comparison): string {
     workload.headlines.flatMap((key) =>
       workload.variants.flatMap(({ name }) => {
         const own = figuresOf(cellOf(comparison, workload, name, base.name), key);
-        const ratiosToOthers = others.map((system) =>
-          ratioOf(own, figuresOf(cellOf(comparison, workload, name, system.name), key)),
-        ).map((ratio) => (Number.isNaN(ratio) ? '' : printed(ratio)));
+        const ratiosToOthers = others
+          .map((system) => ratioOf(own, figuresOf(cellOf(comparison, workload, name, system.name), key)))
+          .map((ratio) => (Number.isNaN(ratio) ? '' : printed(ratio)));
         const { title, better } = workload.columns.find((column) => column.key === key)!;
         const isEmpty = ratiosToOthers.every((ratio) => ratio === '');
         return isEmpty ? [] : [[`${workload.name}, ${name}: ${title}`, better!, ...ratiosToOthers]];

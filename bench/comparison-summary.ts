@@ -68,7 +68,9 @@ export function isInSummary({ variant, system }: ComparisonJob): boolean {
 function measuredRows({ cells }: Comparison) {
   return ROWS.flatMap((row) => {
     const both = jobsOfRow(row).map(({ workload, variant, system }) =>
-      cells.find((cell) => cell.workload === workload.name && cell.variant === variant.name && cell.peer === system.name),
+      cells.find(
+        (cell) => cell.workload === workload.name && cell.variant === variant.name && cell.peer === system.name,
+      ),
     );
     if (both.includes(undefined)) return [];
     const [own, other] = both.map((cell) => figuresOf(cell, row.key)) as [number[], number[]];
@@ -91,7 +93,9 @@ export function summaryOf(comparison: Comparison): { readonly text: string; read
   if (rows.length === 0) return undefined;
   const cells = rows.flatMap((row) => row.cells);
   const origins = new Set(cells.map(({ origin }) => origin));
-  const versions = new Set(cells.flatMap(({ peer }) => Object.entries(comparison.versions[peer] ?? {}).map((entry) => entry.join(' '))));
+  const versions = new Set(
+    cells.flatMap(({ peer }) => Object.entries(comparison.versions[peer] ?? {}).map((entry) => entry.join(' '))),
+  );
   const lines = rows.map(({ title, peer, medians: [own, other], ratio, lead }) => {
     return [title, own, peer, other, lead < 1 ? `**${printed(ratio)}**` : printed(ratio)];
   });
@@ -117,5 +121,8 @@ export function writeSummaryToDocs(comparison: Comparison): void {
   const { text, chart } = summaryOf(comparison)!;
   const section = `\n${text}\n\n![${chart.title}](${CHART})\n\n`;
   writeFileSync(`docs/${CHART}`, drawChart(chart));
-  writeFileSync(PAGE, readFileSync(PAGE, 'utf8').replace(PLACE_IN_PAGE, () => section));
+  writeFileSync(
+    PAGE,
+    readFileSync(PAGE, 'utf8').replace(PLACE_IN_PAGE, () => section),
+  );
 }
