@@ -143,7 +143,7 @@ test('a request that is forwarded cannot open a socket, because its origin is no
 
 testWithOpenssl('nodes with certificates forward a socket over TLS', async (t) => {
   const authority = await Authority.make(t);
-  const options = { ...(await authority.issue('node')), sockets: (await startEcho(t)).sockets };
+  const options = { ...(await authority.issue('node')), tlsCa: authority.file, sockets: (await startEcho(t)).sockets };
   const [holder, other] = await startCluster(t, 2, options);
   const ca = await authority.readCertificate();
   const exchange = async (url: string, packet: Uint8Array): Promise<PacketHead> => {
