@@ -4,6 +4,7 @@
  */
 import { type Comparison, jobsOf, runAll } from './comparison.js';
 import { comparisonReport } from './comparison-report.js';
+import { isInSummary, summaryOf, writeSummaryToDocs } from './comparison-summary.js';
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from './harness/command.js';
 import { Progress } from './harness/progress.js';
 import { ResultFiles } from './harness/report.js';
@@ -21,6 +22,8 @@ interface Options extends WorkloadOptions {
   readonly case: readonly string[];
   readonly runs: number;
   readonly page: string;
+  readonly summary?: boolean;
+  readonly docs?: boolean;
   readonly list?: boolean;
   readonly extend?: boolean;
 }
@@ -45,6 +48,8 @@ const command = benchmark('bench', 'Measures halod and other systems on the same
   .option('--users <N>', 'users of unicast, latency and growth', wholeNumber(1), 1_000)
   .option('--bytes <N>', 'size of a message', wholeNumber(64), 128)
   .option('--page <NAME>', 'the page that the results are added to', 'comparison')
+  .option('--summary', 'only measure what the summary needs')
+  .option('--docs', 'write the summary to docs/performance.md')
   .option('--list', 'only list the systems and workloads, and what is not installed');
 
 /** The system's versions, or why it cannot run here. */
@@ -79,10 +84,12 @@ async function compare(options: Options): Promise<boolean> {
     return typeof found !== 'string';
   });
   const chosen = WORKLOADS.filter(({ name }) => options.workload.includes(name));
-  const jobs = jobsOf(chosen, systems);
+  const jobs = jobsOf(chosen, systems).filter((job) => options.summary !== true || isInSummary(job));
   const progress = new Progress(jobs.length * options.runs);
   const save = () => files.save(comparison, comparisonReport(comparison, files));
   await runAll(jobs, { ...options, origin: originOf(command) }, comparison, progress, save);
+  console.log(summaryOf(comparison)?.text ?? '');
+  if (options.docs === true) writeSummaryToDocs(comparison);
   console.log(`written to ${files.pageFile}`);
   return comparison.cells.every(({ failures }) => failures.length === 0);
 }

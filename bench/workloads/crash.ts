@@ -10,7 +10,7 @@ import type { Workload } from './workload.js';
 const USERS = 300;
 const MESSAGES_PER_SECOND = 500;
 const BEFORE_KILL_MS = 3_000;
-const AFTER_KILL_MS = 10_000;
+const AFTER_KILL_MS = 6_000;
 const LAST_DELIVERY_TIMEOUT_MS = 6_000;
 /** Messages are published through node 0. */
 const VICTIM = 1;

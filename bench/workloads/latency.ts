@@ -6,8 +6,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { oneUserPerChannel, type Workload } from './workload.js';
 
 /** With this rate the warm-up sends 40,000 messages, as many as 40 s at 1,000/s. */
-const WARM_UP_RATE = 4_000;
-const WARM_UP_MS = 10_000;
+const WARM_UP_RATE = 8_000;
+const WARM_UP_MS = 5_000;
 /** More warm-up, at the rate to be measured. */
 const STEADY_RATE_MS = 1_500;
 

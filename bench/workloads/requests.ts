@@ -17,7 +17,7 @@ export const requests: Workload = {
   headlines: ['requestsPerSecond', 'requestMicros'],
   // only systems to which a message can be published over HTTP
   fits: ({ wire }) => 'request' in WIRES[wire],
-  variants: [16, 128].map((connections) => ({
+  variants: [32, 128].map((connections) => ({
     name: `${connections} connections, 3 nodes`,
     nodes: 3,
     setup: ({ bytes }) => ({ kind: 'shared', readers: 0, channels: CHANNELS, payloadBytes: bytes }),
