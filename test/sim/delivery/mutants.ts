@@ -47,7 +47,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'the ids of a channel stay taken after it was cleared',
-    edit: { file: 'core/channel/deletions', find: 'if (id === null)', replace: 'if (false)' },
+    edit: { file: 'core/channel/deletions', find: 'this.#deduplicator.freeIds(channel, stamp);', replace: ';' },
     profiles: ['arrivals'],
     seedsMax: 1,
     quick: true,
@@ -208,8 +208,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'a reader does not learn the numbers of deleted messages',
     edit: {
       file: 'core/history/local-reads',
-      find: '(isErased && seq === 0)',
-      replace: 'isErased',
+      find: '(isDuplicate || isVoid)',
+      replace: '(isDuplicate || this.#store.entries.at(address).isErased)',
     },
     scenarios: ['deleted'],
     profiles: [],
