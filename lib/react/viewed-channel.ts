@@ -151,5 +151,5 @@ export class ViewedChannel extends View<ChannelView> {
 
 /** It has to be unique, but need not be secret, and React Native has no `crypto`. */
 function randomId(): string {
-  return [Date.now(), Math.random() * 2 ** 52].map((part) => Math.floor(part).toString(36)).join('-');
+  return Math.random().toString(36).slice(2) + Date.now();
 }
