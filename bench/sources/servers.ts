@@ -105,6 +105,7 @@ export function startKafka(): Promise<Server> {
       'sasl.enabled.mechanisms': 'PLAIN',
       'sasl.mechanism.inter.broker.protocol': 'PLAIN',
       'listener.name.sasl_plaintext.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required username="app" password="${PASSWORD}" user_app="${PASSWORD}";`,
+      'listener.security.protocol.map': 'SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
       'controller.listener.names': 'CONTROLLER',
       'controller.quorum.voters': `1@${controller}`,
       // after a crash the broker may register again only when its former session has expired
