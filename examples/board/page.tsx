@@ -147,7 +147,7 @@ function App() {
 }
 
 createRoot(document.querySelector('#app')!).render(
-  <HalodProvider user={me}>
+  <HalodProvider getToken={async () => (await fetch(`/token?user=${encodeURIComponent(me)}`)).text()}>
     <App />
   </HalodProvider>,
 );
