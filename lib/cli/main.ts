@@ -12,6 +12,7 @@ import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
+import type { PublishFlags } from './publish.js';
 import type { CommonOptions } from './request.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
@@ -94,7 +95,9 @@ withCommonOptions(program.command('publish'))
   .option('--id <ID>', 'makes a retry harmless: a channel keeps only one message with this id')
   .option('--text', 'treat DATA as text even if it is JSON')
   .option('--end', 'make this the last message of the channel, as for the last line of a log')
-  .action(async (channel: string, data: string, options: CommonOptions & { id?: string; text?: true; end?: true }) => {
+  .option('--key <KEY>', "make DATA the value of this key in the channel's state; null removes the key")
+  .option('--replaces <ID>', 'edit the message with this id')
+  .action(async (channel: string, data: string, options: PublishFlags) => {
     const { runPublish } = await import('./publish.js');
     process.exitCode = await runPublish(channel, data, options);
   });
@@ -130,6 +133,14 @@ withCommonOptions(program.command('status'))
   .action(async (options: CommonOptions) => {
     const { runStatus } = await import('./status.js');
     process.exitCode = await runStatus(options);
+  });
+
+withCommonOptions(program.command('state'))
+  .description('show the value of each key of a channel')
+  .argument('<CHANNEL>', 'the channel')
+  .action(async (channel: string, options: CommonOptions) => {
+    const { runState } = await import('./state.js');
+    process.exitCode = await runState(channel, options);
   });
 
 withCommonOptions(program.command('locate'))

@@ -15,14 +15,22 @@ import { type CommonOptions, call } from './request.js';
 
 type Outcome = PublishedResult | { readonly error: Pick<Failure, 'code' | 'message' | 'retry'> };
 
-type PublishOptions = CommonOptions & { readonly id?: string; readonly text?: true; readonly end?: true };
+interface MessageOptions {
+  readonly id?: string;
+  readonly text?: true;
+  readonly end?: true;
+  readonly key?: string | undefined;
+  readonly replaces?: string | undefined;
+}
+
+export type PublishFlags = CommonOptions & MessageOptions;
 
 const TRIES_MAX = 5;
 /** Lines of standard input that share a request. So few characters cannot exceed a node's limits for bytes or values. */
 const BATCH_LINES_MAX = 200;
 const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
-export async function runPublish(channel: string, data: string, options: PublishOptions): Promise<number> {
+export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<number> {
   checkArgument('channel', channel);
   if (options.id !== undefined) checkArgument('id', options.id, '--id');
   if (data === '-') return publishLines(channel, options);
@@ -38,8 +46,9 @@ export async function runPublish(channel: string, data: string, options: Publish
 }
 
 /** A message as JSON. Data that is JSON is passed on as text, so that its numbers keep all their digits. */
-export function messageOf(channel: string, data: string, options: Pick<PublishOptions, 'id' | 'text' | 'end'>): string {
-  const fields = JSON.stringify({ channel, id: options.id ?? randomUUID(), end: options.end });
+export function messageOf(channel: string, data: string, options: MessageOptions): string {
+  const { id = randomUUID(), end, key, replaces } = options;
+  const fields = JSON.stringify({ channel, id, end, key, replaces });
   return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
 }
 
@@ -58,7 +67,7 @@ function isJson(text: string): boolean {
 }
 
 /** Retries with the same ids, so a lost answer causes no second message. An unreachable address may be wrong: no retry. */
-async function postWithRetries<T>(body: string, options: PublishOptions): Promise<T> {
+async function postWithRetries<T>(body: string, options: PublishFlags): Promise<T> {
   for (let tries = 1; ; tries++) {
     try {
       return await call<T>(options, '/v1/publish', body);
@@ -70,9 +79,9 @@ async function postWithRetries<T>(body: string, options: PublishOptions): Promis
   }
 }
 
-async function publishLines(channel: string, options: PublishOptions): Promise<number> {
+async function publishLines(channel: string, options: PublishFlags): Promise<number> {
   if (options.id !== undefined) throw new UsageError('--id is for one message and cannot be used with standard input');
-  const dataOptions = options.text ? { text: options.text } : {};
+  const dataOptions = { ...(options.text && { text: options.text }), key: options.key, replaces: options.replaces };
   let stored = 0;
   let refused = 0;
   let warns = !options.text;
@@ -133,7 +142,7 @@ function* inBatches(messages: readonly string[]): Generator<string[]> {
   if (batch.length > 0) yield batch;
 }
 
-async function publishBatch(messages: readonly string[], options: PublishOptions): Promise<Outcome[]> {
+async function publishBatch(messages: readonly string[], options: PublishFlags): Promise<Outcome[]> {
   // a line that is too large for a request is alone in its batch, and must not keep the later ones from being sent
   if (messages[0]!.length > BATCH_CHARACTERS_MAX) return [await publishAlone(messages[0]!, options)];
   const { results } = await postWithRetries<{ results: Outcome[] }>(`{"messages":[${messages.join()}]}`, options);
@@ -143,7 +152,7 @@ async function publishBatch(messages: readonly string[], options: PublishOptions
   return results;
 }
 
-async function publishAlone(message: string, options: PublishOptions): Promise<Outcome> {
+async function publishAlone(message: string, options: PublishFlags): Promise<Outcome> {
   try {
     // a node closes the connection while such a body is still being sent, so its answer might not arrive
     checkSize(message, 'the line', LIMITS.clientFrameBytesMax);

@@ -41,7 +41,7 @@ export function nodeUrl(text: string, flag = '--node'): string {
 }
 
 /** The path and query of a call about a channel, or about one of its messages. */
-export function pathOf(name: 'history' | 'locate', channel: string, id?: string): string {
+export function pathOf(name: 'history' | 'locate' | 'state', channel: string, id?: string): string {
   const { path, query } = targetOf(name, channel, id);
   return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
 }

@@ -15,6 +15,7 @@ const COMMANDS = [
   ['delete', 'other', 'id'],
   ['status'],
   ['locate', 'room'],
+  ['state', 'room'],
   ['trace', 'traced', '1'],
   ['plan', '--add', '1'],
   ['disconnect', 'bob'],
