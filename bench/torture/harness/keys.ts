@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, connect, type HalodError, type Subscription } from '../../../lib/client/index.js';
 import type { History } from '../../../lib/wire/queries.js';
-import { checkState, REFUSALS, SHARED, type StateView, type StateWrite } from '../../../test/sim/checkers/state.js';
+import { checkState, REFUSALS, type SeenState, SHARED, type StateWrite } from '../../../test/sim/checkers/state.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
 import type { TortureCluster } from './cluster.js';
@@ -107,7 +107,7 @@ export class TortureKeys {
     };
   }
 
-  async #ownersView(): Promise<StateView> {
+  async #ownersView(): Promise<SeenState> {
     const read = async (path: string): Promise<History> =>
       (await fetch(`${this.#cluster.live[0]!.url}/v1/history/${path}`)).json() as Promise<History>;
     const state = new Map<string, unknown>();
@@ -121,7 +121,7 @@ export class TortureKeys {
   }
 }
 
-function viewOf(state: ReadonlyMap<string, unknown>, texts: ReadonlyMap<string, unknown>): StateView {
+function viewOf(state: ReadonlyMap<string, unknown>, texts: ReadonlyMap<string, unknown>): SeenState {
   const keys = [...state].map(([key, value]) => [`${BOARD} ${key}`, value]);
   const notes = [...texts].map(([id, value]) => [`${NOTES} ${id}`, value]);
   return new Map([...keys, ...notes].filter(([, value]) => value !== null) as [string, string][]);

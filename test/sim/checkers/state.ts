@@ -13,7 +13,7 @@ export interface StateWrite {
 }
 
 /** The value of each subject. */
-export type StateView = ReadonlyMap<string, string>;
+export type SeenState = ReadonlyMap<string, string>;
 
 export interface StateViolation {
   readonly rule: 'value-lost' | 'state-differs';
@@ -28,8 +28,8 @@ export const REFUSALS: readonly string[] = ['exists', 'not-found', 'copies'];
 
 export function checkState(
   writes: readonly StateWrite[],
-  owner: StateView,
-  readers: ReadonlyMap<string, StateView>,
+  owner: SeenState,
+  readers: ReadonlyMap<string, SeenState>,
 ): StateViolation[] {
   const allowed = new Map<string, Set<string | null>>();
   const uncertain = new Map<string, (string | null)[]>();

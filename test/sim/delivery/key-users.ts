@@ -4,7 +4,7 @@ import type { Core } from '../../../lib/core/node.js';
 import type { Random } from '../../../lib/core/random.js';
 import type { PublishItem, ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
 import { wireMessageOf } from '../../../lib/wire/codec-client.js';
-import { REFUSALS, SHARED, type StateView, type StateWrite } from '../checkers/state.js';
+import { REFUSALS, type SeenState, SHARED, type StateWrite } from '../checkers/state.js';
 
 /** The other checkers know nothing of these channels. */
 export const KEYED_PREFIX = 'keyed:';
@@ -32,7 +32,7 @@ export class KeyUser {
     this.#random = random;
   }
 
-  get view(): StateView {
+  get view(): SeenState {
     return viewOf(this.#values);
   }
 
@@ -114,7 +114,7 @@ function apply(values: Values, { key, replaces, id, data, version = '' }: WireMe
   if (version >= (values.get(name)?.version ?? '')) values.set(name, { data, version });
 }
 
-function viewOf(channels: ReadonlyMap<string, Values>): StateView {
+function viewOf(channels: ReadonlyMap<string, Values>): SeenState {
   const all = [...channels].flatMap(([channel, values]) =>
     [...values].map(([name, { data }]) => [`${channel} ${name}`, data]),
   );
@@ -122,7 +122,7 @@ function viewOf(channels: ReadonlyMap<string, Values>): StateView {
 }
 
 /** What the owners of the channels have. */
-export function ownersView(cores: readonly Core[]): StateView {
+export function ownersView(cores: readonly Core[]): SeenState {
   const channels = new Map<string, Values>();
   for (const channel of [...STATE_CHANNELS, EDITED_CHANNEL]) {
     const values: Values = new Map();
