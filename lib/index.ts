@@ -17,6 +17,7 @@ export type {
   Authorize,
   ClientIdentity,
   Middleware,
+  OnPublish,
   PreparedRequest,
   Who,
 } from './node/embedding.js';

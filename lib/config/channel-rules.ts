@@ -2,7 +2,7 @@
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { DAY, duration, flag, integer, KiB, MiB, type OptionKind, SECOND } from './kinds.js';
-import { type ChannelPatterns, OptionError } from './options.js';
+import { type ChannelPatterns, OptionError, type StandardSchema } from './options.js';
 import { readValue } from './values.js';
 
 /** Checked `ChannelOptions`, with sizes and times as numbers. */
@@ -36,6 +36,10 @@ export function readChannelPatterns(patterns: ChannelPatterns, source = 'channel
       throw new OptionError(source, `${where}: must be an object such as {"history": 100}`);
     const parsed: Record<string, unknown> = {};
     for (const [name, value] of Object.entries(options)) {
+      if (name === 'schema') {
+        if (typeof (value as Partial<StandardSchema> | null)?.['~standard']?.validate === 'function') continue;
+        throw new OptionError(source, `${where}: schema must be a Standard Schema, such as one of zod or valibot`);
+      }
       // in config files the name is `history-age`, like that of the option for all channels
       const key = name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
       const kind = Object.hasOwn(KINDS, key) ? KINDS[key] : undefined;

@@ -104,7 +104,7 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   checkSources(options.sources);
   checkEvents(options);
   checkTls(options);
-  checkAuthUrl(options);
+  checkAppUrls(options);
   checkExposure(options, appIdentifiesClients);
 }
 
@@ -112,9 +112,11 @@ function isHttp(url: string): boolean {
   return URL.canParse(url) && /^https?:$/.test(new URL(url).protocol);
 }
 
-function checkAuthUrl({ authUrl }: NodeOptions): void {
-  if (authUrl === '' || isHttp(authUrl)) return;
-  throw new OptionError('authUrl', `auth-url: ${authUrl} is not an http or https address`);
+function checkAppUrls({ authUrl, publishUrl }: NodeOptions): void {
+  if (authUrl !== '' && !isHttp(authUrl))
+    throw new OptionError('authUrl', `auth-url: ${authUrl} is not an http or https address`);
+  if (publishUrl !== '' && !isHttp(publishUrl))
+    throw new OptionError('publishUrl', `publish-url: ${publishUrl} is not an http or https address`);
 }
 
 function checkEvents({ eventsUrl, eventsSecret }: NodeOptions): void {

@@ -28,6 +28,21 @@ export type WhenShort = 'auto' | 'accept' | 'refuse';
 /** Timing of failure detection, for one machine, one network or several sites. */
 export type Preset = 'local' | 'lan' | 'wan';
 
+/** What halod needs of a [Standard Schema](https://standardschema.dev), which zod, valibot and others implement. */
+export interface StandardSchema {
+  readonly '~standard': { validate(value: unknown): SchemaResult | Promise<SchemaResult> };
+}
+
+interface SchemaResult {
+  readonly value?: unknown;
+  readonly issues?:
+    | readonly {
+        readonly message: string;
+        readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+      }[]
+    | undefined;
+}
+
 export interface ChannelOptions {
   /** Messages kept: 0 keeps none, 1 only the latest. */
   readonly history?: number;
@@ -39,6 +54,8 @@ export interface ChannelOptions {
   readonly historyAgeMs?: number;
   /** How many keys the channel keeps. By default the node's `keys`. */
   readonly keys?: number;
+  /** Checks the data of clients' messages before they are stored. */
+  readonly schema?: StandardSchema;
   /** Whether clients may ask who reads the channel. The default is true. */
   readonly presence?: boolean;
 }
@@ -93,6 +110,7 @@ export interface NodeOptions {
   readonly tokenIssuer: string;
   /** URL of an app that says who clients are and what they may do; '' for none. */
   readonly authUrl: string;
+  readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
   readonly tokenLifetimeMs: number;
   /** Directory for history and the node's identity; '' keeps history in memory only. */

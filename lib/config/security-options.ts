@@ -66,6 +66,14 @@ export const SECURITY_OPTIONS = [
     group: 'security',
     help: 'ask the app at this address who a client is, by its cookies, and what it may read and publish',
   }),
+  option('publishUrl', {
+    name: 'publish-url',
+    placeholder: 'URL',
+    kind: text(2 * KiB),
+    default: '',
+    group: 'security',
+    help: 'post each message of a client to this address before it is stored; the app passes, changes or refuses it',
+  }),
   option('tlsCert', {
     name: 'tls-cert',
     placeholder: 'FILE',

@@ -41,7 +41,7 @@ export async function createNode(options: CreateNodeOptions = {}): Promise<Node>
 }
 
 async function startNode(options: CreateNodeOptions): Promise<Node> {
-  const { env = false, server, path = DEFAULT_PATH, use, authenticate, authorize, ...explicit } = options;
+  const { env = false, server, path = DEFAULT_PATH, use, authenticate, authorize, onPublish, ...explicit } = options;
   const given = { ...(env ? await readEnvironment(process.env) : {}), ...explicit };
   const isMounted = server !== undefined;
   const complete = isMounted
@@ -56,6 +56,7 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
     ...(use && { use }),
     ...(identify && { authenticate: identify }),
     ...(authorize && { authorize }),
+    ...(onPublish && { onPublish }),
   };
   const mayFailOver = isMounted && complete.relay && given.relay === undefined;
   const usesCookies = authenticate !== undefined || complete.authUrl !== '';

@@ -41,6 +41,19 @@ export type AppAction = Action | 'socket';
 
 export type Authorize = (who: Who, action: AppAction, channel: string) => boolean | Promise<boolean>;
 
+export interface AboutMessage {
+  /** The same when the client tries again. */
+  readonly id: string;
+  readonly key: string | undefined;
+  /** The id of the message that this one edits. */
+  readonly replaces: string | undefined;
+  readonly keep: boolean;
+}
+
+/** Return the data to store, or undefined to change nothing. Throw to refuse the message with the error's text. */
+// biome-ignore lint/suspicious/noExplicitAny: the app defines the types of its data
+export type OnPublish = (who: Who, channel: string, data: any, about: AboutMessage) => unknown;
+
 export interface Embedding {
   /** The app's own server. The node answers below `path` there, and has no port of its own. */
   readonly server?: AppServer;
@@ -50,6 +63,8 @@ export interface Embedding {
   readonly use?: Middleware;
   readonly authenticate?: Authenticate;
   readonly authorize?: Authorize;
+  /** Sees each message of a client before it is stored. */
+  readonly onPublish?: OnPublish;
 }
 
 export const DEFAULT_PATH = '/halod';

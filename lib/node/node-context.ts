@@ -6,6 +6,7 @@ import type { Random } from '../core/random.js';
 import type { AppGate } from './auth/app-gate.js';
 import type { Authenticator } from './auth/authenticator.js';
 import type { Origins } from './auth/origin.js';
+import type { PublishHook } from './auth/publish-hook.js';
 import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { DirectUrls } from './direct-urls.js';
@@ -25,6 +26,7 @@ export interface NodeContext {
   readonly stats: Stats;
   readonly authenticator: Authenticator;
   readonly gate: AppGate;
+  readonly publishHook: PublishHook;
   readonly revoker: Revoker;
   readonly origins: Origins;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */

@@ -29,6 +29,8 @@ export interface MessageHandler {
 export interface PublishCall {
   readonly single: boolean;
   readonly items: readonly PublishItem[];
+  /** What the items have beyond the body, because one message goes to many channels. */
+  readonly repeatedBytes?: number;
 }
 
 /** @throws HalodError if the frame as a whole cannot be read: the connection is then closed */
@@ -46,10 +48,23 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
   for (const element of value) readMessage(element, dataOf, handler);
 }
 
+/** @throws HalodError if the message is not valid for any channel */
+function toEachChannel({ channels, ...message }: Fields): PublishCall {
+  if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
+    throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
+  checkMessageCount(channels.length);
+  const item = tryItem({ ...message, channel: '' }, jsonDataOf, ITEM_FIELDS);
+  if (item.error !== undefined) throw item.error;
+  // the core checks the names, and refuses what is no string
+  const items = channels.map((channel) => ({ ...item, channel: channel as string }));
+  return { single: false, items, repeatedBytes: item.data.length * Math.max(0, items.length - 1) };
+}
+
 /** @throws HalodError if the body as a whole cannot be read */
 export function readPublishBody(text: string): PublishCall {
   const value = parseMessages(text);
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
+  if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value);
   if (value['messages'] === undefined) {
     // a body without a channel may be a list whose name is misspelt
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
@@ -308,7 +323,7 @@ export function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 }
 
-function checkMessageCount(count: number): void {
+export function checkMessageCount(count: number): void {
   if (count > LIMITS.batchMessagesMax) {
     throw new HalodError('too-large', `more than ${LIMITS.batchMessagesMax} messages at once`);
   }

@@ -9,6 +9,7 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
   'bad-id': 'a message id is empty, over 128 bytes or holds control characters',
   unauthorized: 'the API key or token is missing or wrong',
   forbidden: 'this client may not use this channel',
+  refused: "the application's code or the channel's schema has refused the message; the error text says why",
   'not-found': 'no such path',
   'method-not-allowed': 'the path exists, the method does not',
   'not-acceptable': 'no transport matches the Accept header',

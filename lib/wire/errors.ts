@@ -11,6 +11,7 @@ export const ERRORS = {
   'bad-id': { status: 400, retry: false },
   unauthorized: { status: 401, retry: false },
   forbidden: { status: 403, retry: false },
+  refused: { status: 422, retry: false },
   'not-found': { status: 404, retry: false },
   'method-not-allowed': { status: 405, retry: false },
   'not-acceptable': { status: 406, retry: false },

@@ -6,8 +6,8 @@ import type { RevocationResult } from '../../core/access/spread.js';
 import { historyAnswer } from '../../core/history/history-answer.js';
 import type { Core } from '../../core/node.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
-import type { PublishedResult, WireMessage } from '../../wire/client.js';
-import { wireMessageOf } from '../../wire/codec-client.js';
+import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/client.js';
+import { checkMessageCount, wireMessageOf } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
@@ -93,6 +93,24 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     const draft = draftOf(channel, data, options);
     await this.#ready;
     return publish(this.context, draft);
+  }
+
+  /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if it is not valid */
+  async publishToMany(
+    channels: readonly string[],
+    data: unknown,
+    options: AppPublishOptions = {},
+  ): Promise<PublishOutcome[]> {
+    if (!Array.isArray(channels)) throw new HalodError('bad-request', 'channels must be a list of names');
+    checkMessageCount(channels.length);
+    for (const channel of channels) checkChannel(channel);
+    if (channels.length === 0) return [];
+    const draft = draftOf(channels[0]!, data, options);
+    const drafts = channels.map((channel) => ({ ...draft, channel }));
+    await this.#ready;
+    return Promise.all(
+      drafts.map((each) => publish(this.context, each).catch((error: HalodError) => ({ error: error.toBody() }))),
+    );
   }
 
   /**

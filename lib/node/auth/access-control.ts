@@ -11,6 +11,7 @@ import { type AppCallbacks, AppGate } from './app-gate.js';
 import { AuthService } from './auth-service.js';
 import { Authenticator } from './authenticator.js';
 import { Origins } from './origin.js';
+import { PublishHook } from './publish-hook.js';
 import { Revoker } from './revoker.js';
 
 export interface AccessControlPorts {
@@ -28,6 +29,7 @@ export class AccessControl {
   readonly #ports: AccessControlPorts;
   readonly #expiry = new TokenExpiry();
   readonly #gate: AppGate;
+  readonly #publishHook: PublishHook;
   readonly #authenticator: Authenticator;
 
   /** `appCallbacks`: `authenticate` and `authorize` of the app in this process. Each is used instead of asking `--auth-url`. */
@@ -39,6 +41,7 @@ export class AccessControl {
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
     this.#gate = new AppGate(callbacks, { warn, permissions });
     this.#authenticator = new Authenticator(options, this.#gate, { stats, warn, expiry: this.#expiry, permissions });
+    this.#publishHook = new PublishHook(options, appCallbacks.onPublish, { warn, newId: () => core().newId() });
     this.revoker = new Revoker(ports);
   }
 
@@ -56,13 +59,14 @@ export class AccessControl {
   /** What access control adds to the context shared by the node's parts. */
   contextParts(
     self: Identity,
-  ): Pick<NodeContext, 'expiry' | 'gate' | 'authenticator' | 'origins' | 'quotas' | 'revoker'> {
+  ): Pick<NodeContext, 'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker'> {
     const { stats, core } = this.#ports;
     const quotas = new Quotas(this.#options, this.#ports);
     const origins = new Origins(this.#options, this.#gate.authenticates, this.#authenticator, self, stats, core);
     return {
       expiry: this.#expiry,
       gate: this.#gate,
+      publishHook: this.#publishHook,
       authenticator: this.#authenticator,
       origins,
       quotas,

@@ -11,7 +11,7 @@ import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../emb
 import { AppDecisions, withTimeout } from './app-decisions.js';
 import { type Principal, readInfo } from './tokens.js';
 
-export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize'>;
+export type AppCallbacks = Pick<Embedding, 'use' | 'authenticate' | 'authorize' | 'onPublish'>;
 
 export interface AppGatePorts {
   permissions(): Pick<Permissions, 'maySubscribe' | 'mayPublish' | 'hasOutdatedDecisions'>;

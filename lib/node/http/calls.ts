@@ -86,8 +86,7 @@ const MESSAGE = object({
   'edited?': { ...COUNT, description: 'when the message was last edited' },
   'version?': { ...TEXT, description: 'of two values of a key, or two edits, the one whose version sorts last counts' },
 });
-const OUTGOING = object({
-  channel: TEXT,
+const OUTGOING_FIELDS = {
   'data?': { description: 'any JSON value; only an end may leave it out' },
   'id?': { ...TEXT, description: 'makes a retry harmless: a channel keeps one message with the same id' },
   'as?': { ...TEXT, description: 'the user that readers see as the sender; needs the API key' },
@@ -99,7 +98,9 @@ const OUTGOING = object({
   'ageMs?': { ...COUNT, description: 'time since the first attempt' },
   ...KEY_OR_EDIT,
   'ifAbsent?': { ...FLAG, description: 'fail with `exists` if the key has a value' },
-});
+};
+const OUTGOING = object({ channel: TEXT, ...OUTGOING_FIELDS });
+const TO_MANY = object({ channels: list(TEXT), ...OUTGOING_FIELDS });
 const STORED = object({ id: TEXT, channel: TEXT, position: TEXT, copies: COUNT });
 export const FAILURE = object({ error: object({ code: TEXT, message: TEXT, retry: FLAG }) });
 const MEMBER = object({ user: TEXT, 'info?': ANYTHING, 'state?': ANYTHING });
@@ -138,7 +139,7 @@ const CALLS_BY_PATH = {
     method: 'POST',
     path: '/v1/publish',
     summary: 'publish a message, or several; answered when they are stored',
-    body: { anyOf: [OUTGOING, object({ messages: list(OUTGOING) })] },
+    body: { anyOf: [OUTGOING, object({ messages: list(OUTGOING) }), TO_MANY] },
     answer: { anyOf: [STORED, object({ results: list({ anyOf: [STORED, FAILURE] }) })] },
   },
   subscribe: {

@@ -24,27 +24,30 @@ export async function publish(
   response: ServerResponse,
   context: NodeContext,
 ): Promise<void> {
-  const { single, items } = readPublishBody(body);
+  const { single, items, repeatedBytes = 0 } = readPublishBody(body);
   // many requests may have been admitted before the first body was read, so check again, without this request's own charge
   const bytes = announcedBytes(response.req) || Buffer.byteLength(body);
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');
   // the request itself already counted as one message
-  for (const quota of quotas) quota.spend(items.length - 1, 0);
+  for (const quota of quotas) quota.spend(items.length - 1, repeatedBytes);
   const channels = items.map(({ channel }) => channel);
   // if the app decides about each channel, `mayPublish` below needs its answers
   if (access.grants.decisions !== undefined) await context.gate.ask(access, 'publish', channels);
   context.stats.publishesHttp += items.length;
+  const mayPublish = (channel: string): boolean => context.core.permissions.mayPublish(access, channel);
+  const { publishHook } = context;
+  const checked = publishHook.appliesTo(access) ? await publishHook.check(access, items, mayPublish) : items;
   const ports: BatchPorts = {
     user: access.user,
     grants: access.grants,
-    mayPublish: (channel) => context.core.permissions.mayPublish(access, channel),
+    mayPublish,
     publish: (request, now) => context.core.publish(request, now),
     newId: () => context.random.name(ID_BYTES),
     refusalOf: (error) => context.boundary.handleError(error),
     onAnswered: (outcomes) => answer(response, single, outcomes, context.stats),
   };
   context.core.slices.start(
-    publishInSteps(items, ports, () => context.now()),
+    publishInSteps(checked, ports, () => context.now()),
     COST_PER_TURN,
   );
   context.requestFlush();

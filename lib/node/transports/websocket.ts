@@ -357,7 +357,16 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   #handle(message: ClientMessage): void {
     if (message.type === 'refresh') return this.#refresh(message.token);
     const { session } = this;
-    const decision = session === null ? null : this.context.gate.decide(session, message);
+    const { gate, publishHook, core } = this.context;
+    const decision = session === null ? null : gate.decide(session, message);
+    if (message.type === 'publish' && session !== null && publishHook.appliesTo(session)) {
+      const mayPublish = (channel: string): boolean => core.permissions.mayPublish(session, channel);
+      return this.#waitFor(
+        Promise.resolve(decision).then(() => publishHook.check(session, message.messages, mayPublish)),
+        (messages) => this.#perform({ ...message, messages }),
+        (refusal) => session.refuse(message, refusal),
+      );
+    }
     if (decision === null) return this.#perform(message);
     // if the app forbids the message, the session refuses it
     this.#waitFor(

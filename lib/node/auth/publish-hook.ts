@@ -1,0 +1,170 @@
+/** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
+import type { NodeOptions, StandardSchema } from '../../config/options.js';
+import { matches } from '../../core/pattern.js';
+import type { Grants } from '../../core/session/types.js';
+import { encodeBase64 } from '../../wire/base64.js';
+import type { Data, PublishItem } from '../../wire/client.js';
+import { messageIdOf } from '../../wire/entry.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkChannel, checkId } from '../../wire/names.js';
+import { encodeData } from '../../wire/payload.js';
+import type { OnPublish, Who } from '../embedding.js';
+import { readText } from '../read-text.js';
+import { withTimeout } from './app-decisions.js';
+
+/** An error text is cut here, because it may be a whole page. */
+const REASON_CHARACTERS_MAX = 500;
+const REFUSING_STATUSES = [400, 403, 422];
+
+export interface PublishHookPorts {
+  newId(): string;
+  /** Logs a warning for operators. */
+  warn(text: string): void;
+}
+
+interface Sender {
+  readonly user: string;
+  /** JSON, or ''. */
+  readonly info?: string | undefined;
+  readonly grants: Grants;
+}
+
+/** The app could not be asked, which is no refusal. */
+class NoAnswer extends HalodError {}
+
+export class PublishHook {
+  readonly #onPublish: OnPublish | undefined;
+  readonly #rules: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
+  readonly #isUsed: boolean;
+  readonly #ports: PublishHookPorts;
+
+  constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
+    this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : postingTo(options, ports.warn));
+    this.#rules = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
+    this.#isUsed = this.#onPublish !== undefined || this.#rules.some(([, schema]) => schema !== undefined);
+    this.#ports = ports;
+  }
+
+  appliesTo({ grants }: Sender): boolean {
+    return this.#isUsed && grants.isApp !== true;
+  }
+
+  /** The messages as they are to be stored; a refused one has an `error`. The app is asked about one after the other. */
+  async check(
+    sender: Sender,
+    items: readonly PublishItem[],
+    mayPublish: (channel: string) => boolean,
+  ): Promise<PublishItem[]> {
+    const who = { user: sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
+    const checked: PublishItem[] = [];
+    for (const item of items) {
+      const previous = checked.at(-1)?.error;
+      try {
+        // the client sends it again after the one without an answer, and so in order
+        if (previous instanceof NoAnswer) throw previous;
+        if (item.error !== undefined) throw item.error;
+        checkChannel(item.channel);
+        if (item.id !== undefined) checkId(item.id);
+        // the core refuses these, so the app must not act on them
+        const isForbidden =
+          !mayPublish(item.channel) || item.as !== undefined || (item.kind ?? 'ephemeral') !== 'ephemeral';
+        checked.push(
+          isForbidden
+            ? { ...item, error: new HalodError('forbidden', 'this client may not publish this') }
+            : await this.#ask(who, item),
+        );
+      } catch (error) {
+        if (!(error instanceof HalodError)) throw error;
+        checked.push({ ...item, error });
+      }
+    }
+    return checked;
+  }
+
+  /** @throws HalodError */
+  async #ask(who: Who, given: PublishItem): Promise<PublishItem> {
+    const item = given.id === undefined && given.seq === undefined ? { ...given, id: this.#ports.newId() } : given;
+    const { channel, key, replaces, publisher = '', seq = 0 } = item;
+    const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
+    const schema = this.#rules.find(([pattern]) => matches(pattern, channel))?.[1];
+    const decide = async (): Promise<unknown> => {
+      const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
+      const isRemoval = key !== undefined && data === null;
+      const valid = schema === undefined || isRemoval ? undefined : await validate(schema, data);
+      const about = { id, key, replaces, keep: item.kind === undefined };
+      const changed = await this.#onPublish?.(who, channel, valid === undefined ? data : valid, about);
+      return changed === undefined ? valid : changed;
+    };
+    const answer = await withTimeout(decide().then((data) => ({ data }), refusalOf)).catch((error: HalodError) => {
+      throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
+    });
+    return answer.data === undefined ? item : { ...item, data: this.#encode(answer.data) };
+  }
+
+  #encode(data: unknown): Data {
+    try {
+      return encodeData(data);
+    } catch (error) {
+      this.#ports.warn(`onPublish returned what cannot be stored: ${(error as Error).message}`);
+      throw error;
+    }
+  }
+}
+
+function refusalOf(error: unknown): never {
+  if (error instanceof NoAnswer) throw error;
+  const text = error instanceof Error ? error.message : String(error);
+  throw new HalodError('refused', text.slice(0, REASON_CHARACTERS_MAX) || 'refused by the application');
+}
+
+/** Resolves with the schema's output. @throws Error that names the first issue */
+async function validate(schema: StandardSchema, data: unknown): Promise<unknown> {
+  const { issues, value } = await schema['~standard'].validate(data);
+  if (issues === undefined) return value;
+  const { message = 'the data does not fit the schema', path = [] } = issues[0] ?? {};
+  const place = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
+  throw new Error(place === '' ? message : `${place}: ${message}`);
+}
+
+/** `onPublish` for an app in any language. */
+function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => void): OnPublish {
+  const headers = { 'content-type': 'application/json', ...(apiKey[0] && { authorization: `Bearer ${apiKey[0]}` }) };
+  let openCalls = 0;
+  const post = async (question: object): Promise<{ readonly status: number; readonly text: string }> => {
+    if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
+    openCalls++;
+    try {
+      const signal = AbortSignal.timeout(LIMITS.appAnswerMs);
+      const body = JSON.stringify(question);
+      const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
+      const text = await readText(response, 2 * LIMITS.dataBytesMax);
+      if (response.ok || REFUSING_STATUSES.includes(response.status)) return { status: response.status, text };
+      throw new Error(`it answered ${response.status}`);
+    } catch (error) {
+      const { message, cause } = error as Error & { cause?: Error };
+      warn(`--publish-url: ${cause?.message || message}`);
+      throw new NoAnswer('unavailable', 'the application cannot be asked now; try again');
+    } finally {
+      openCalls--;
+    }
+  };
+  return async (who, channel, data, about) => {
+    const content = data instanceof Uint8Array ? { data: encodeBase64(data), encoding: 'base64' } : { data };
+    const { status, text } = await post({ ...who, channel, ...content, ...about });
+    const answer = fieldsIn(text);
+    if (REFUSING_STATUSES.includes(status)) throw new Error(typeof answer.message === 'string' ? answer.message : text);
+    return answer.encoding === 'base64' && typeof answer.data === 'string'
+      ? Buffer.from(answer.data, 'base64')
+      : answer.data;
+  };
+}
+
+/** No fields if the text is not JSON, such as `OK`. */
+function fieldsIn(text: string): { readonly data?: unknown; readonly encoding?: unknown; readonly message?: unknown } {
+  try {
+    return JSON.parse(text) ?? {};
+  } catch {
+    return {};
+  }
+}

@@ -1,0 +1,133 @@
+/** The app sees the messages of clients before they are stored. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import { connect } from '../../lib/client/index.js';
+import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
+import { post, startNode, until } from './running.js';
+
+const KEY = 'k'.repeat(32);
+
+async function startApp(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
+  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann', info: 'A' }), apiKey: KEY, ...options });
+  t.teardown(() => node.close({ drain: false }));
+  return node;
+}
+
+function clientOf(t: ExecutionContext, urls: string[], transport: 'websocket' | 'sse' | 'poll' = 'websocket') {
+  const client = connect(urls, { transports: [transport], relay: true });
+  t.teardown(() => client.close());
+  return client;
+}
+
+const stored = async (node: Node, channel = 'room') => (await node.history(channel)).messages.map(({ data }) => data);
+const outcomeOf = (publishing: Promise<unknown>) =>
+  publishing.then(
+    () => 'ok',
+    ({ code, message }) => `${code}: ${message}`,
+  );
+
+for (const transport of ['websocket', 'sse', 'poll'] as const) {
+  test(`over ${transport}, a slow hook passes, changes and refuses messages, and the rest keep their order and ids`, async (t) => {
+    const ids = new Map<number, Set<string>>();
+    const node = await startApp(t, {
+      async onPublish(who, _channel, n, { id }) {
+        t.deepEqual(who, { user: 'ann', info: 'A' });
+        ids.set(n, (ids.get(n) ?? new Set<string>()).add(id));
+        await pause(9 - n);
+        if (n % 3 === 1) throw new Error(`no ${n}`);
+        return n % 3 === 2 ? -n : undefined;
+      },
+    });
+    const client = clientOf(t, [node.url], transport);
+    const outcomes = await Promise.all([0, 1, 2, 3, 4, 5].map((n) => outcomeOf(client.publish('room', n))));
+    t.deepEqual(outcomes, ['ok', 'refused: no 1', 'ok', 'ok', 'refused: no 4', 'ok']);
+    await node.publish('room', 7);
+    const { messages } = await node.history('room');
+    t.deepEqual(await stored(node), [0, -2, 3, -5, 7]);
+    t.deepEqual(
+      [0, 2, 3, 5].flatMap((n) => [...ids.get(n)!]),
+      messages.slice(0, 4).map(({ id }) => id),
+    );
+  });
+}
+
+test('after the death of its node, a message comes to the hook of the next one with the same id', async (t) => {
+  const ids: string[] = [];
+  const survivor = await startApp(t, { onPublish: (_who, _channel, _data, { id }) => void ids.push(id) });
+  const dying = await startApp(t, {
+    seeds: [survivor.url],
+    onPublish: (_who, _channel, _data, { id }) => new Promise(() => ids.push(id)),
+  });
+  const publishing = clientOf(t, [dying.url]).publish('room', 1);
+  await until(() => ids.length > 0);
+  await dying.close({ drain: false });
+  t.deepEqual(new Set([...ids, (await publishing).id]), new Set(ids.slice(-1)));
+  t.deepEqual(await stored(survivor), [1]);
+});
+
+test('a schema checks and converts data, but not the removal of a key, and the hook sees nothing that is forbidden', async (t) => {
+  const seen: unknown[] = [];
+  const validate = (value: unknown) =>
+    typeof value === 'string' ? { value: value.trim() } : { issues: [{ message: 'no text', path: ['a', { key: 0 }] }] };
+  const node = await startApp(t, {
+    channels: { room: { schema: { '~standard': { validate } } } },
+    onPublish: (_who, channel, data, { key }) => void seen.push([channel, data, key]),
+  });
+  const client = clientOf(t, [node.url]);
+  t.is(await outcomeOf(client.publish('room', 1)), 'refused: a.0: no text');
+  t.regex(await outcomeOf(client.publish('@bob', 1)), /^forbidden/);
+  await client.publish('room', ' hi ');
+  await client.publish('room', null, { key: 'a' });
+  await client.publish('other', 1);
+  t.deepEqual(await stored(node), ['hi', null]);
+  t.deepEqual(seen, [
+    ['room', 'hi', undefined],
+    ['room', null, 'a'],
+    ['other', 1, undefined],
+  ]);
+  await t.throwsAsync(createNode({ channels: { room: { schema: {} as never } } }), { message: /Standard Schema/ });
+});
+
+test('--publish-url asks a server, and a failure of that server is no refusal', async (t) => {
+  const answers: [number, string][] = [
+    [200, 'OK'],
+    [500, ''],
+    [200, '{"data":"changed"}'],
+    [422, '{"message":"rude"}'],
+  ];
+  const questions: { id: string }[] = [];
+  const server = createServer(async (request, response) => {
+    t.is(request.headers.authorization, `Bearer ${KEY}`);
+    questions.push(JSON.parse(await text(request)));
+    const [status, body] = answers.shift()!;
+    response.writeHead(status).end(body);
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  node.on('warning', () => undefined);
+  const client = clientOf(t, [node.url]);
+  const { id } = await client.publish('room', 'same');
+  await client.publish('room', 'old');
+  t.is(await outcomeOf(client.publish('room', 'x')), 'refused: rude');
+  t.deepEqual(await stored(node), ['same', 'changed']);
+  t.deepEqual(questions[0], { user: 'ann', info: 'A', channel: 'room', data: 'same', id, keep: true });
+  t.is(questions[1]!.id, questions[2]!.id);
+});
+
+test('one message goes to many channels, each with a result of its own', async (t) => {
+  const node = await startNode(t);
+  await node.publish('ended', 0, { end: true });
+  const { body } = await post(node, '/v1/publish', { channels: ['a', 'ended', 7, 'b'], data: 1, id: 'one' });
+  t.deepEqual(
+    body.results.map((result: { id?: string; error?: { code: string } }) => result.id ?? result.error!.code),
+    ['one', 'ended', 'bad-channel', 'one'],
+  );
+  t.like(await node.publishToMany(['b', 'ended'], 2), [{ channel: 'b' }, { error: { code: 'ended' } }]);
+  t.deepEqual([await stored(node, 'a'), await stored(node, 'b')], [[1], [1, 2]]);
+  t.is((await post(node, '/v1/publish', { channels: ['a'], channel: 'b', data: 1 })).status, 400);
+});
