@@ -8,7 +8,7 @@ const FILL_STEP = 10_000;
 
 /** The formula in docs/operations.md, for a node with hardly any clients. */
 function memoryMaxMiB(historyMiB: number): number {
-  return 250 + 3 * historyMiB;
+  return 300 + 4 * historyMiB;
 }
 
 async function publishToFullNode(
