@@ -17,7 +17,7 @@ export interface ResumerHost {
   readonly platform: Platform;
   readonly urls: readonly string[];
   readonly options: ClientOptions;
-  readonly client: { readonly state: object };
+  readonly client: { readonly state: { readonly state: string } };
   clientAgeMs(): number;
 }
 
@@ -233,6 +233,9 @@ export class SocketResumer {
       if (isFinal || (isRoundOver && this.#round >= OPEN_ROUNDS)) return this.#finish(code, reason);
     } else if (Date.now() - this.#brokenAt > RESUME_MS)
       return this.#finish(SOCKET_LOST, 'the node that held this socket has died, or cannot be reached');
+    const isDone = this.#ending === 'close' && (this.pending === 0 || this.#host.client.state.state === 'closed');
+    // further rounds would keep the process alive after the application has closed everything
+    if (isDone && isRoundOver && this.#round > 0) return this.#finish(1006, reason);
     const pauseMs = isRoundOver ? Math.random() * Math.min(ROUND_PAUSE_MS_MAX, 100 * 2 ** this.#round) : 0;
     this.#timer = setTimeout(() => this.#connect(), pauseMs);
   }

@@ -13,7 +13,7 @@ import {
 import { testWithOpenssl } from '../needs.js';
 import { Authority } from '../node/certificates.js';
 import { startCluster, startNode, until } from '../node/running.js';
-import { numbered, openBy, Recorded, startBalancer, startEcho } from './services.js';
+import { numbered, openBy, Recorded, startBalancer, startClient, startEcho } from './services.js';
 
 for (const way of ['websocket', 'poll'] as const) {
   test(`${way}: each byte arrives once and in order, although a balancer cuts connections within packets`, async (t) => {
@@ -157,4 +157,15 @@ testWithOpenssl('nodes with certificates forward a socket over TLS', async (t) =
   const { key, node } = await exchange(`${holder!.url}/v1/socket/service`, encodePacket(head));
   const packet = encodePacket({ ...head, key }, Buffer.from('hello'));
   t.like(await exchange(`${other!.url}/v1/socket/service?node=${node}`, packet), { received: 5 });
+});
+
+test('a socket stops looking for its node once the client is closed', async (t) => {
+  const balancer = await startBalancer(t, [await startNode(t, { sockets: (await startEcho(t)).sockets })]);
+  const client = startClient(t, balancer.url);
+  const recorded = await new Recorded(client.openSocket('service')).opened();
+  balancer.bytesUntilCut = () => 0;
+  balancer.cut();
+  recorded.socket.send('never arrives');
+  await client.close();
+  t.is((await recorded.closed()).code, 1006);
 });
