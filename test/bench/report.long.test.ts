@@ -2,6 +2,7 @@
 import test from 'ava';
 import { type Cell, type Comparison, jobsOf } from '../../bench/comparison.js';
 import { comparisonReport } from '../../bench/comparison-report.js';
+import { summaryOf, writeSummaryToDocs } from '../../bench/comparison-summary.js';
 import { drawChart } from '../../bench/harness/chart.js';
 import { figureTable, missedGoals } from '../../bench/harness/figures.js';
 import { ResultFiles } from '../../bench/harness/report.js';
@@ -45,6 +46,15 @@ test('two systems are compared by the median of their ratios in all rounds', (t)
   const { page } = reportOf(cell('halod', [10, 20, 90]), cell('nats', [10, 10, 30]));
   // halod / nats in the three rounds: 1, 2 and 3
   t.regex(page, /\| unicast, 3 nodes: server CPU µs per delivery \| less \| 2 \|/);
+});
+
+test('the summary marks the rows in which halod is behind, and only goes into the manual when it is complete', (t) => {
+  const comparison = { versions: {}, cells: [cell('halod', [10]), cell('nats', [5]), cell('centrifugo', [40])] };
+  const { text, chart } = summaryOf(comparison)!;
+  t.true(text.includes('| 100,000 | Centrifugo + Redis | 25,000 | 4 |'));
+  t.true(text.includes('| 100,000 | NATS core | 200,000 | **0.50** |'));
+  t.deepEqual(chart.series[0]!.data, [4, 0.5]);
+  t.throws(() => writeSummaryToDocs(comparison), { message: /needs every row/ });
 });
 
 test('every compared system has workloads, and every headline figure has a column that says whether more or less is better', (t) => {
