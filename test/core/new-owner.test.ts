@@ -152,3 +152,34 @@ test('a loss is reported once, however often the reader resumes', (t) => {
   }
   t.deepEqual(got, ['gap', 1, 2, 3]);
 });
+
+test('with one copy, readers and publishers go on as soon as the channel of a dead node has a new owner', (t) => {
+  const cluster = clusterWithMessages(3, { channels: { copies: 1, acks: 1 } });
+  const node = cluster.nodes[0]!;
+  const publish = (channel: string, publisher: string, seq: number) =>
+    cluster.publish(node, channel, publisher, '', undefined, { publisher, seq });
+  // copies that a new node had asked for have ended by then
+  cluster.run(30_000);
+  const sinks = CHANNELS.map((channel) => subscribe(cluster, node, channel, 'now'));
+  cluster.run(100);
+  for (const channel of CHANNELS) publish(channel, 'old', 1);
+  cluster.run(100);
+  cluster.kill(cluster.nodes[1]!);
+  cluster.run(400);
+  const continued = CHANNELS.map((channel) => publish(channel, 'old', 2));
+  for (const channel of CHANNELS) publish(channel, 'new', 1);
+  cluster.run(100);
+  const outcomes = continued.map(({ result }) => (result?.ok ? 'stored' : result?.code));
+  t.deepEqual([...new Set(outcomes)].sort(), ['publisher-unknown', 'stored']);
+  for (const sink of sinks) t.is(dataOf(sink).at(-1), 'new');
+});
+
+test('a failed attempt to reach a dead node does not count as a change of links', (t) => {
+  const cluster = clusterWithMessages(3);
+  const [{ core }, dead] = cluster.nodes as [TestNode, TestNode];
+  cluster.kill(dead);
+  cluster.run(1_000);
+  const { changedAt } = core.channels.copies;
+  core.onLinkDown(dead.core.id, 'refused', cluster.now);
+  t.is(core.channels.copies.changedAt, changedAt);
+});

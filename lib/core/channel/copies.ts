@@ -81,8 +81,10 @@ export class Copies {
   }
 
   disconnect(id: NodeId, now: number): void {
-    this.peer(id).disconnect();
-    this.#changedAt = now;
+    const peer = this.peer(id);
+    // each failed attempt to reach a dead node is reported too, and must not prolong the waits that follow a change
+    if (peer.isUp) this.#changedAt = now;
+    peer.disconnect();
   }
 
   /** A new number for an `ask` to other nodes. Their answers carry it. */
@@ -176,6 +178,11 @@ export class Copies {
       const holders = table!.orderOf(slot).slice(0, copies);
       return holders.every((id) => failed.has(id));
     });
+  }
+
+  /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
+  hasLostOnlyHolder(slot: Slot): boolean {
+    return this.#options.copies === 1 && this.hasLostHolders(slot, []);
   }
 
   /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */

@@ -117,7 +117,7 @@ export class Owner {
     // before the order, because each refusal leaves a hole in the publisher's numbers
     if (channel?.hasEnded && kind !== 'deletion') return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
-    const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, now) : null;
+    const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
     const refusedByState = this.#refusalByState(request.entry, slot);
@@ -176,9 +176,12 @@ export class Owner {
     return log;
   }
 
-  #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, now: number): AppendResult | null {
-    // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
-    if (entry.seq > 1) return this.#copies.knowsEveryPublisher(now) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+  #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
+    if (entry.seq > 1) {
+      const isLost = this.#copies.hasLostOnlyHolder(slot) && !this.#ports.awaitsEntries(slot);
+      // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
+      return isLost || this.#copies.knowsEveryPublisher(now) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+    }
     // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
     const { deduplicator, options } = this.#store;
     return firstTriedAt < Math.max(deduplicator.forgottenSeenAt, now - options.publisherTtlMs / 2)

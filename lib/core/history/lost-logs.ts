@@ -93,7 +93,8 @@ export class LostLogs {
         const since = this.#searches.get(id)?.since ?? now;
         if (!this.#isSearchOver(id, slot, now)) {
           isSearching = true;
-          mustWait ||= now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
+          const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
+          mustWait ||= isRecent && !this.#copies.hasLostOnlyHolder(slot);
           continue;
         }
         reason = end < 0 ? 'unknown' : 'lost';
