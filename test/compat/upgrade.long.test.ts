@@ -100,13 +100,19 @@ async function assertEnded(t: ExecutionContext, { live }: TortureCluster, channe
 }
 
 /** Upgraded nodes refuse what the others would misread, and find no keys in the channels of either. */
-async function assertKeysRefused(t: ExecutionContext, { live }: TortureCluster, versions: Map<string, string>, channels: string[]) {
+async function assertKeysRefused(
+  t: ExecutionContext,
+  { live }: TortureCluster,
+  versions: Map<string, string>,
+  channels: string[],
+) {
   for (const node of live.filter(({ name }) => versions.get(name) === VERSION)) {
     for (const fields of [{ key: 'a' }, { key: 'a', keep: false }, { replaces: 'a0' }]) {
       const { body } = await post(node, '/v1/publish', { channel: 'lobby', data: 1, ...fields });
       t.is(body.error?.code, 'not-upgraded');
     }
-    for (const channel of channels) t.deepEqual((await call(node, `/v1/history/${channel}?after=state`)).body.messages, []);
+    for (const channel of channels)
+      t.deepEqual((await call(node, `/v1/history/${channel}?after=state`)).body.messages, []);
   }
 }
 
