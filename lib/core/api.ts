@@ -3,7 +3,7 @@ import type { GapReason } from '../wire/client.js';
 import type { ErrorBody } from '../wire/errors.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import type { Position } from '../wire/position.js';
-import type { JournalPort } from './channel/ports.js';
+import type { CommitWatcher, JournalPort } from './channel/ports.js';
 import type { ClusterEvent } from './events.js';
 import type { SavedMembership } from './membership/memory.js';
 import type { MemberState } from './membership/types.js';
@@ -118,6 +118,7 @@ export interface NodePorts {
   readonly random: Random;
   /** Absent if history is in memory only. */
   readonly journal?: JournalPort;
+  readonly commits?: CommitWatcher;
   /** The result of `revocations()` has changed, and should be stored. */
   revocationsChanged?(): void;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */

@@ -230,6 +230,7 @@ export class Parts {
         random: ports.random,
         slices: this.slices,
         journal: ports.journal,
+        commits: ports.commits,
         timeAt: (now) => this.clock.at(now),
         isTimeKnown: () => isFirstNode || this.clock.wasCompared,
         slotOf: (channel) => slotOf(channel, this.#options.table.slots),

@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events';
 import type { DrainProgress, NodeInfo, NodeState } from '../core/api.js';
 import type { ChannelEvent, MemberEvent, PresenceEvent, Snapshot, UserEvent } from '../core/presence/types.js';
+import type { WireMessage } from '../wire/client.js';
 
 export interface NodeEvents {
   state: [NodeState];
@@ -35,6 +36,8 @@ export interface NodeEvents {
   vacated: [event: ChannelEvent, slot: number];
   /** Everyone in the channels of one slot. It replaces what the six events above have said with this `slot`. */
   snapshot: [Snapshot];
+  /** No connection of the user has taken these messages to `@user` within five seconds. Listen on all nodes. */
+  unreached: [event: { readonly user: string; readonly messages: readonly WireMessage[] }];
 }
 
 /** Only the owner of the channel emits them. For `connect` and `disconnect` that is the channel `@user`. */

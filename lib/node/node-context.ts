@@ -3,6 +3,7 @@
 import type { NodeOptions } from '../config/options.js';
 import type { Core } from '../core/node.js';
 import type { Random } from '../core/random.js';
+import type { Unreached } from './app/unreached.js';
 import type { AppGate } from './auth/app-gate.js';
 import type { Authenticator } from './auth/authenticator.js';
 import type { Origins } from './auth/origin.js';
@@ -27,6 +28,7 @@ export interface NodeContext {
   readonly authenticator: Authenticator;
   readonly gate: AppGate;
   readonly publishHook: PublishHook;
+  readonly unreached: Unreached;
   readonly revoker: Revoker;
   readonly origins: Origins;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */

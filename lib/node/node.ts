@@ -12,6 +12,7 @@ import { describeEvent } from '../core/events.js';
 import type { Core } from '../core/node.js';
 import type { Generation, NodeId } from '../wire/ids.js';
 import { AppCalls } from './app/calls.js';
+import { Unreached } from './app/unreached.js';
 import { Webhooks } from './app/webhooks.js';
 import { AccessControl } from './auth/access-control.js';
 import { Boundary, describeError } from './boundary.js';
@@ -72,6 +73,7 @@ export class Node extends AppCalls {
   readonly #writes: WriteQueue;
   readonly #warnings: Warnings;
   readonly #accessControl: AccessControl;
+  readonly #unreached: Unreached;
   readonly #starter: Starter;
   readonly #isWorker: boolean;
   #identity!: Identity;
@@ -127,7 +129,8 @@ export class Node extends AppCalls {
       () => this.#scheduler.requestFlush(),
       () => this.#core.slices,
     );
-    if (options.eventsUrl !== '') new Webhooks(this, options, () => this.#context);
+    const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(this, options, () => this.#context);
+    this.#unreached = new Unreached(this, () => this.#context, webhooks?.sendUnreached.bind(webhooks));
   }
 
   get id(): NodeId {
@@ -257,6 +260,7 @@ export class Node extends AppCalls {
     return {
       random: this.#random,
       ...this.#disk!.ports,
+      commits: this.#unreached,
       revocationsChanged: () => {
         this.#accessControl.revoker.onChange();
         this.#listeners.sockets?.enforce();
@@ -353,6 +357,7 @@ export class Node extends AppCalls {
         return node.#sources;
       },
       ...this.#accessControl.contextParts(this.#identity),
+      unreached: this.#unreached,
       options: this.options,
       url: this.#url,
       directUrls: failover ? new DirectUrls(this.#url, this.options.seeds, failover.usesCookies) : null,

@@ -71,6 +71,8 @@ export const LIMITS = {
   /** Users in one report to the owner of a channel. */
   presenceReportUsers: 1_000,
 
+  /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
+  unreachedAfterMs: 5_000,
   /** Events in one request to `--events-url`. */
   webhookEventsPerRequestMax: 100,
   /** Events that the app has refused, and that wait to be offered again. */
@@ -97,6 +99,8 @@ export const LIMITS = {
   clientQueueBytesMax: 4 * MiB,
   /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
   ephemeralQueueBytesMax: 64 * KiB,
+  /** Of those with a key, the newest of each key waits for the client, up to this much in all. */
+  newestValuesBytesMax: 1 * MiB,
   /** Time for a client to send its token, and for the handshake of two nodes. */
   handshakeMs: 5_000,
   /** Connections in a TLS handshake. If there are more, the oldest is closed. */

@@ -144,6 +144,8 @@ export class Delivery {
       this.#committed++;
       this.#toAnswer.push(next);
       const { channel, s, stamp } = next;
+      const { commits } = this.#ports;
+      if (commits?.watches(channel.name)) commits.onCommitted(entryOf(next, channel.othersInHead(log)));
       // earlier entries wait for delivery, so `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
       const part = channel.partOf(log);

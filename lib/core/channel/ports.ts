@@ -13,6 +13,7 @@ export interface ChannelsPorts {
   readonly slices: Slices;
   /** Absent if the node keeps its history in memory only. */
   readonly journal?: JournalPort | undefined;
+  readonly commits?: CommitWatcher | undefined;
   /** The cluster's time, in ms since 1970 (../clock.ts). */
   timeAt(now: number): number;
   /** False while only this machine's date is known, which may be wrong. */
@@ -33,6 +34,12 @@ export interface ChannelsPorts {
   log(topic: string, text: string): void;
   /** Tells the operator. */
   warn?(text: string): void;
+}
+
+/** Learns of the entries that this node has appended to some channels, once they are committed. It must not call the core. */
+export interface CommitWatcher {
+  watches(channel: string): boolean;
+  onCommitted(entry: Entry): void;
 }
 
 /** Storage that outlives the process. The next process passes the records to `Channels.restore`, in the order of `append`. */

@@ -14,6 +14,7 @@ import { formatPosition } from '../../wire/position.js';
 import type { ClientAccess } from '../access/revocations.js';
 import type { HistoryResult } from '../api.js';
 import type { Core } from '../node.js';
+import { NewestValues } from './newest-values.js';
 import type { Session } from './session.js';
 import type { StreamPositions } from './stream-positions.js';
 import type { DirectUrlOf, SessionSink } from './types.js';
@@ -72,6 +73,8 @@ export class LongPoll<M> implements SessionSink {
   #fallbacks: { readonly next: readonly string[]; readonly spreadMs: number } | undefined;
   /** Channels with a message that did not fit into the answer. Their positions stay before it, so the next poll returns it. */
   readonly #truncated = new Set<string>();
+  /** Ephemeral messages with a key that did not fit into the answer. */
+  #newestValues: NewestValues | null = null;
   /** Bytes of missed messages. */
   #missedBytes = 0;
   /** The poll has something to deliver or has waited long enough, and is answered once all positions are known. */
@@ -196,6 +199,9 @@ export class LongPoll<M> implements SessionSink {
     if (this.#isFinished) return;
     if (this.messages.length >= LIMITS.pollMessagesMax) {
       this.#truncated.add(entry.channel);
+      if (entry.kind !== 'ephemeral' || entry.key === undefined) return;
+      this.#newestValues ??= new NewestValues();
+      this.#newestValues.hold(entry);
       return;
     }
     this.messages.push(this.#ports.render(entry));
@@ -289,6 +295,9 @@ export class LongPoll<M> implements SessionSink {
   finish(error: ErrorBody | null): void {
     if (this.#isFinished) return;
     this.#isFinished = true;
+    const values = error === null ? this.#newestValues : null;
+    for (const entry of values?.release((channel) => this.#request.positions.positionOf(channel)) ?? [])
+      this.messages.push(this.#ports.render(entry));
     this.#ports.onFinished(error);
   }
 

@@ -1,6 +1,7 @@
 /**
  * Sends events about users and channels to apps in other languages: as JSON to one URL, signed as described at
- * https://www.standardwebhooks.com. It sends one request at a time. The core decides what is sent, and what is sent again.
+ * https://www.standardwebhooks.com. It sends one request at a time, and one more with unreached messages. The core decides which
+ * events are sent, and which are sent again.
  */
 
 import { createHmac, randomBytes } from 'node:crypto';
@@ -21,8 +22,10 @@ const REFUSALS: ReadonlySet<number> = new Set([400, 413, 422]);
 const SECRET_PREFIX = 'whsec_';
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
+/** Characters of unreached messages in one request, unless one has more, and of all that wait. Express takes 100 kB by default. */
+const UNREACHED_CHARS_MAX = { request: 30_000, waiting: 32 * 1024 * 1024 } as const;
+
 interface Request {
-  readonly batch: EventBatch;
   readonly id: string;
   readonly body: string;
 }
@@ -38,7 +41,10 @@ export class Webhooks {
   #core: Core | null = null;
   #feed!: EventQueue;
   /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
-  readonly #isFailing = { events: false, snapshots: false };
+  readonly #isFailing = { events: false, snapshots: false, unreached: false };
+  /** As JSON, the oldest first. */
+  readonly #unreached: string[] = [];
+  #unreachedChars = 0;
   #isSending = false;
   #isClosed = false;
 
@@ -69,13 +75,13 @@ export class Webhooks {
     this.#isSending = true;
     // the core must return first, and events that happen together are sent together
     await nextTurn();
-    let request: Request | undefined;
+    let request: (Request & { readonly batch: EventBatch }) | undefined;
     for (let waitMs = FIRST_RETRY_DELAY_MS; ; ) {
       const feed = this.#feed;
       const batch = feed.next();
       if (batch === null) break;
-      if (request?.batch !== batch) request = requestOf(batch);
-      const outcome = await this.#deliver(request);
+      if (request?.batch !== batch) request = { batch, ...requestOf(bodyOf(batch)) };
+      const outcome = await this.#deliver(request, batch.events.length > 0 ? 'events' : 'snapshots');
       feed.settle(outcome, this.#context().now());
       this.#context().requestFlush();
       if (outcome !== 'accepted' && this.#isClosed) break;
@@ -87,8 +93,31 @@ export class Webhooks {
     this.#isSending = false;
   }
 
-  async #deliver(request: Request): Promise<BatchOutcome> {
-    const kind = request.batch.events.length > 0 ? 'events' : 'snapshots';
+  sendUnreached(user: string, messageJson: string): void {
+    if (this.#unreachedChars > UNREACHED_CHARS_MAX.waiting) return;
+    const json = `{"user":${JSON.stringify(user)},"messages":[${messageJson}]}`;
+    this.#unreachedChars += json.length;
+    if (this.#unreached.push(json) === 1) void this.#sendAllUnreached();
+  }
+
+  async #sendAllUnreached(): Promise<void> {
+    await nextTurn();
+    while (this.#unreached.length > 0) {
+      let count = 0;
+      let chars = 0;
+      do chars += this.#unreached[count++]!.length;
+      while (chars + (this.#unreached[count]?.length ?? Number.POSITIVE_INFINITY) <= UNREACHED_CHARS_MAX.request);
+      const request = requestOf(`{"events":[],"unreached":[${this.#unreached.slice(0, count).join()}]}`);
+      while ((await this.#deliver(request, 'unreached')) === 'failed') {
+        if (this.#isClosed) return;
+        await pause(RETRY_DELAY_MAX_MS * Math.random(), undefined, { ref: false });
+      }
+      this.#unreached.splice(0, count);
+      this.#unreachedChars -= chars;
+    }
+  }
+
+  async #deliver(request: Request, kind: 'events' | 'snapshots' | 'unreached'): Promise<BatchOutcome> {
     const status = await this.#postSigned(request).catch(({ message, cause }: Error) => {
       return cause instanceof Error ? cause.message : message;
     });
@@ -135,10 +164,13 @@ function isOk(status: number): boolean {
 }
 
 /** Snapshots are not among `events`, so that an app which does not know them finds nothing to do. */
-function requestOf(batch: EventBatch): Request {
+function bodyOf(batch: EventBatch): string {
   const events = batch.events.map(({ event, slot, time }) => ({ ...event, time, slot }));
-  const body = JSON.stringify(events.length > 0 ? { events } : { events, snapshots: batch.snapshots });
-  return { batch, id: `msg_${randomBytes(12).toString('base64url')}`, body };
+  return JSON.stringify(events.length > 0 ? { events } : { events, snapshots: batch.snapshots });
+}
+
+function requestOf(body: string): Request {
+  return { id: `msg_${randomBytes(12).toString('base64url')}`, body };
 }
 
 function withoutPrefix(secret: string): string {

@@ -39,7 +39,10 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
             core.history(channel, after, limit, guard(answer), ...rest),
         },
         now: () => context.now(),
-        render: jsonOf,
+        render: (entry) => {
+          context.unreached.onTaken(access.user, entry);
+          return jsonOf(entry);
+        },
         requestFlush: () => context.requestFlush(),
         setTimer: (ms) => {
           clearTimeout(timer);

@@ -84,7 +84,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   }
 
   entry(entry: Entry, wasMissed: boolean): void {
-    if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
+    if (this.#closed || !this.takes(entry)) return;
     this.context.stats.deliveries++;
     const queuedBefore = this.queuedBytes;
     try {
@@ -103,6 +103,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
 
   send(message: ServerMessage): void {
     if (this.#closed) return;
+    this.newestValues?.onMessage(message);
     try {
       this.#write(message);
     } catch (error) {
@@ -216,6 +217,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
       if (isStartWord(request.after)) return request.starts?.get(channel) ?? request.after;
       return this.#positions.positionOf(channel) ?? 'now';
     };
+    this.user = user;
     this.session = context.core.openSession(
       this,
       {

@@ -85,7 +85,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   // output, called by the session
 
   entry(entry: Entry, wasMissed: boolean): void {
-    if (this.#closed || (entry.kind === 'ephemeral' && this.isBehind)) return;
+    if (this.#closed || !this.takes(entry)) return;
     this.context.stats.deliveries++;
     try {
       const frame = frameOf(entry, this.#framing);
@@ -98,6 +98,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
 
   send(message: ServerMessage): void {
     if (this.#closed) return;
+    this.newestValues?.onMessage(message);
     if (message.type === 'subscribed') this.#keepSocket(true);
     try {
       const frame = serverFrame(message, this.#framing);
@@ -340,6 +341,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
       const request = { user, address, grants, firstConnectedAt, info, relay, movable: true, ...ownStart };
       // beyond the limit of clients, only the app's own publishers may keep a descriptor
       this.#keepSocket(!context.core.balance.isFull || context.authenticator.isApiKey(upgrade.bearer));
+      this.user = user;
       this.session = context.core.openSession(this, { ...request, directUrlOf: upgrade.directUrlOf }, context.now());
     } catch (error) {
       return this.#closeWith(context.boundary.handleError(error));

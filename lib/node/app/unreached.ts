@@ -1,0 +1,142 @@
+/**
+ * Finds the messages to a user's own channel that none of the user's connections took. The owner that commits such a message
+ * waits for a receipt from the node that sends it to the user. Receipts are ephemeral messages, so a lost one only causes a
+ * report too many.
+ */
+import type { CommitWatcher } from '../../core/channel/ports.js';
+import type { WireMessage } from '../../wire/client.js';
+import { entryJson, wireMessageOf } from '../../wire/codec-client.js';
+import { type Entry, idToDelete } from '../../wire/entry.js';
+import { LIMITS } from '../../wire/limits.js';
+import type { NodeContext } from '../node-context.js';
+import type { AppCalls } from './calls.js';
+
+interface Awaited {
+  readonly message: WireMessage;
+  /** For `--events-url`, with all digits of long numbers. */
+  readonly json: string;
+  readonly dueAt: number;
+}
+
+const RECEIPTS_CHANNEL = '#unreached';
+/** So many of the longest receipts fit into the data of one message. */
+const RECEIPTS_PER_MESSAGE = 40;
+const TICK_MS = 200;
+/** If the JSON of the awaited messages is longer than this, the oldest are reported early. */
+const AWAITED_CHARS_MAX = 32 * 1024 * 1024;
+
+export class Unreached implements CommitWatcher {
+  readonly #node: AppCalls;
+  readonly #context: () => NodeContext;
+  readonly #post: ((user: string, json: string) => void) | undefined;
+  /** By `nameOf`, the oldest first. */
+  readonly #awaited = new Map<string, Awaited>();
+  #chars = 0;
+  /** Receipts to send, by the id of the owner. */
+  readonly #receipts = new Map<string, string[]>();
+  #timer: NodeJS.Timeout | null = null;
+  #isWanted = false;
+
+  /** `post` sends a message to `--events-url`. */
+  constructor(node: AppCalls, context: () => NodeContext, post?: (user: string, json: string) => void) {
+    this.#node = node;
+    this.#context = context;
+    this.#post = post;
+    if (post !== undefined) this.#begin();
+    (node as NodeJS.EventEmitter).on('newListener', (event) => event === 'unreached' && this.#begin());
+    node.once('closed', () => this.#report(Number.POSITIVE_INFINITY));
+  }
+
+  #begin(): void {
+    if (this.#isWanted) return;
+    this.#isWanted = true;
+    const receipts = this.#node.subscribe(RECEIPTS_CHANNEL);
+    receipts.on('error', ({ message }) =>
+      this.#node.emit('warning', `cannot learn whom messages reach: ${message}`, false),
+    );
+    receipts.on('message', ({ data }) => {
+      if (Array.isArray(data)) for (const name of data) this.#delete(name);
+    });
+  }
+
+  watches(channel: string): boolean {
+    return this.#isWanted && channel.startsWith('@');
+  }
+
+  onCommitted(entry: Entry): void {
+    if (entry.kind === 'deletion') return this.#onDeletion(entry.channel, idToDelete(entry));
+    if (!isNews(entry) || this.#awaited.has(nameOf(entry))) return;
+    const json = entryJson(entry);
+    // bytes are copied, because they are a view of the node's history
+    const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
+    const dueAt = this.#context().now() + LIMITS.unreachedAfterMs;
+    this.#awaited.set(nameOf(entry), { message: wireMessageOf({ ...entry, data }), json, dueAt });
+    this.#chars += json.length;
+    this.#tickSoon();
+  }
+
+  /** Call it for each entry that a connection of this user takes. */
+  onTaken(user: string, entry: Entry): void {
+    if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isNews(entry)) return;
+    if (this.#delete(nameOf(entry))) return;
+    const { core } = this.#context();
+    const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
+    if (owner === undefined || owner === core.id) return;
+    const receipts = this.#receipts.get(owner) ?? [];
+    this.#receipts.set(owner, receipts);
+    receipts.push(nameOf(entry));
+    this.#tickSoon();
+  }
+
+  #onDeletion(channel: string, id: string | null | undefined): void {
+    for (const [name, { message }] of this.#awaited)
+      if (message.channel === channel && (id === null || id === message.id)) this.#delete(name);
+  }
+
+  #delete(name: string): boolean {
+    this.#chars -= this.#awaited.get(name)?.json.length ?? 0;
+    return this.#awaited.delete(name);
+  }
+
+  #tickSoon(): void {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = null;
+      this.#sendReceipts();
+      if (this.#awaited.size > 0) this.#tickSoon();
+      this.#report(this.#context().now());
+    }, TICK_MS).unref();
+  }
+
+  #sendReceipts(): void {
+    for (const [toNode, names] of this.#receipts) {
+      for (let i = 0; i < names.length; i += RECEIPTS_PER_MESSAGE) {
+        const part = names.slice(i, i + RECEIPTS_PER_MESSAGE);
+        // this only fails if the node has stopped
+        this.#node.publish(RECEIPTS_CHANNEL, part, { keep: false, toNode }).catch(() => undefined);
+      }
+    }
+    this.#receipts.clear();
+  }
+
+  #report(now: number): void {
+    const byUser = new Map<string, WireMessage[]>();
+    for (const [name, { message, json, dueAt }] of this.#awaited) {
+      if (dueAt > now && this.#chars <= AWAITED_CHARS_MAX) break;
+      this.#delete(name);
+      const user = message.channel.slice(1);
+      if (!byUser.has(user)) byUser.set(user, []);
+      byUser.get(user)!.push(message);
+      this.#post?.(user, json);
+    }
+    for (const [user, messages] of byUser) this.#node.emit('unreached', { user, messages });
+  }
+}
+
+/** Edits, deletions and removals of keys are nothing to notify a user of. */
+function isNews({ kind, replaces, key, data }: Entry): boolean {
+  return kind === undefined && replaces === undefined && (key === undefined || data !== 'null');
+}
+
+function nameOf({ channel, user, id }: Entry): string {
+  return `${channel}\n${user}\n${id}`;
+}
