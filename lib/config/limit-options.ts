@@ -83,6 +83,14 @@ export const LIMIT_OPTIONS = [
     group: 'limits',
     help: 'trust X-Forwarded-For from proxies in this network: an address, 10.0.0.0/8, loopback or private; repeatable',
   }),
+  option('clientChannels', {
+    name: 'client-channels',
+    placeholder: 'N',
+    kind: integer(1, LIMITS.clientChannelsMax),
+    default: LIMITS.channelsPerSession,
+    group: 'limits',
+    help: "channels that one connection may read besides its user's own; give connect() the same clientChannels",
+  }),
   option('clientMemory', {
     name: 'client-memory',
     placeholder: 'SIZE',

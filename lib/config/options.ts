@@ -147,6 +147,8 @@ export interface NodeOptions {
   readonly trustProxy: readonly string[];
   /** Memory for data that clients have not read yet, or not finished sending. */
   readonly clientMemory: number;
+  /** Channels that one connection may read besides its user's own. */
+  readonly clientChannels: number;
   /** How long an HTTP connection stays open between two requests. */
   readonly idleTimeoutMs: number;
   readonly drainTimeoutMs: number;

@@ -56,6 +56,8 @@ export interface CoreOptions {
   readonly sessionsPerSecond: number;
   /** Sessions that this node has descriptors for. The default is `LIMITS.connectionsMax`. */
   readonly clientsMax?: number;
+  /** The default is `LIMITS.channelsPerSession`. */
+  readonly channelsPerSession?: number;
   /** How many of `sessionsPerSecond` may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
   readonly drainTimeoutMs: number;
@@ -350,6 +352,7 @@ export class Parts {
       url: this.#options.membership.url,
       iteration: () => this.placement.table.iteration,
       sharesAddress: this.#options.relay,
+      channelsMax: this.#options.channelsPerSession ?? LIMITS.channelsPerSession,
     };
   }
 

@@ -58,6 +58,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
     },
     relay: options.relay,
     sessionsPerSecond: options.connectRate,
+    channelsPerSession: options.clientChannels,
     clientsMax: connectionLimits(descriptorLimit()).clients,
     movesPerSecond: options.moveRate,
     tokenLifetimeMs: options.tokenLifetimeMs,

@@ -24,6 +24,8 @@ export const LIMITS = {
   queryBytesMax: 8 * KiB,
   /** Messages in the answer to a request for history without a `limit`. */
   historyMessagesDefault: 100,
+  /** The highest value of `--client-channels`. It must be below `decisionsPerClient`. */
+  clientChannelsMax: 1_000,
   /** Requests for history or presence from one connection that other nodes have not answered. */
   queriesPerSession: 32,
   /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */

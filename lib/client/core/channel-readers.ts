@@ -24,6 +24,7 @@ export class ChannelReaders {
   readonly #untouched: Map<string, ExportedChannel>;
   /** Where to start reading the user's own channel; undefined for the default. */
   #ownAfter: After | undefined;
+  readonly #channelsMax: number;
   readonly #readers = new Map<string, ChannelReader>();
 
   constructor(
@@ -36,6 +37,7 @@ export class ChannelReaders {
     this.#ports = ports;
     this.#core = core;
     this.#manager = manager;
+    this.#channelsMax = options.clientChannels ?? PUBLIC_LIMITS.channelsPerSession;
     this.#restored = new Map(Object.entries(restored?.channels ?? {}));
     this.#untouched = new Map(this.#restored);
     // `now` is the default, so a position in the restored state takes precedence
@@ -57,8 +59,8 @@ export class ChannelReaders {
       if (members !== null) this.#subscribeOnAll(existing);
       return;
     }
-    if (this.#readers.size >= PUBLIC_LIMITS.channelsPerSession) {
-      throw new HalodError('too-many', `a client reads at most ${PUBLIC_LIMITS.channelsPerSession} channels`);
+    if (this.#readers.size >= this.#channelsMax) {
+      throw new HalodError('too-many', `a client reads at most ${this.#channelsMax} channels`);
     }
     const reader = this.#newReader(channel, after);
     reader.isOwn = existing !== undefined;

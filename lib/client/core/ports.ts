@@ -74,6 +74,7 @@ export interface ConnectionOptions {
 }
 
 export interface ClientCoreOptions extends ConnectionOptions {
+  readonly clientChannels?: number | undefined;
   /** Absent or '' for an anonymous client, and with a token, because the token names the user. */
   readonly user?: string;
   readonly hasApiKey?: boolean | undefined;

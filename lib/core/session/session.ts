@@ -34,6 +34,8 @@ export interface SessionPorts {
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
   readonly balance: ClientBalance;
+  /** How many channels a session may read besides its user's own. */
+  readonly channelsMax: number;
   publish(request: AppendRequest, now: number): void;
   history: HistoryQueries['history'];
   newId(): string;
@@ -269,8 +271,8 @@ export class Session {
       this.#ownReader = reader;
     } else {
       this.#readers ??= new Map();
-      if (this.#readers.size >= LIMITS.channelsPerSession) {
-        throw new HalodError('too-many', `a connection may read at most ${LIMITS.channelsPerSession} channels`);
+      if (this.#readers.size >= this.#ports.channelsMax) {
+        throw new HalodError('too-many', `a connection may read at most ${this.#ports.channelsMax} channels`);
       }
       this.#readers.set(channel, reader);
     }

@@ -159,7 +159,7 @@ const CALLS_BY_PATH = {
   subscribeByBody: {
     method: 'POST',
     path: '/v1/subscribe',
-    summary: 'read up to 128 channels as a stream, each from its own position',
+    summary: 'read many channels as a stream, each from its own position',
     query: ['moves'],
     body: object({ channels: CHANNELS }),
     answer: STREAM,
@@ -167,7 +167,7 @@ const CALLS_BY_PATH = {
   pollByBody: {
     method: 'POST',
     path: '/v1/poll',
-    summary: 'wait for messages of up to 128 channels, each from its own position',
+    summary: 'wait for messages of many channels, each from its own position',
     body: object({ channels: CHANNELS, 'waitMs?': COUNT }),
     answer: object({ ...POLLED, positions: list(object({ channel: TEXT, position: TEXT })) }),
   },

@@ -288,7 +288,9 @@ export class Router {
     const { request, response, target } = call;
     const hasBody = request.method === 'POST';
     const access = await this.#admit(call, hasBody ? announcedBytes(request) : 0);
-    const body = hasBody ? parseSubscriptions(await readBody(request, call.quotas)) : undefined;
+    const body = hasBody
+      ? parseSubscriptions(await readBody(request, call.quotas), this.#context.options.clientChannels)
+      : undefined;
     const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
     // it counts as the number of requests that these channels would take without a body
     for (const quota of call.quotas)

@@ -2,7 +2,6 @@
 import { parseAfter } from '../../wire/after.js';
 import type { After, PresenceRequest } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
 import { checkChannel } from '../../wire/names.js';
 import { checkForTypos } from '../../wire/nearest.js';
 import { readPresenceRequest } from '../../wire/presence-request.js';
@@ -17,11 +16,11 @@ export interface Subscriptions {
 }
 
 /** @throws HalodError */
-export function parseSubscriptions(body: string): Subscriptions {
+export function parseSubscriptions(body: string, channelsMax: number): Subscriptions {
   const { channels, waitMs } = parseObject(body);
   // one more for the user's own channel
-  if (!Array.isArray(channels) || channels.length > LIMITS.channelsPerSession + 1) {
-    throw new HalodError('bad-request', `channels must be a list of at most ${LIMITS.channelsPerSession} objects`);
+  if (!Array.isArray(channels) || channels.length > channelsMax + 1) {
+    throw new HalodError('bad-request', `channels must be a list of at most ${channelsMax} objects`);
   }
   if (waitMs !== undefined && !(Number.isSafeInteger(waitMs) && (waitMs as number) >= 0)) {
     throw new HalodError('bad-request', 'waitMs must be a whole number');
