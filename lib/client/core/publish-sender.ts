@@ -107,7 +107,8 @@ export class PublishSender {
       if (conn === null) continue;
       this.#fillWindow(queue);
       for (const publish of queue.window) {
-        if (publish.state === 'waiting' && !queue.isBroken) this.#addToFrame(drafts, conn, publish, now);
+        if (publish.state === 'waiting' && (!queue.isBroken || publish.seq < queue.refusedSeq))
+          this.#addToFrame(drafts, conn, publish, now);
       }
       if (!queue.hasNext) this.#dueQueues.delete(queue);
     }
@@ -228,14 +229,17 @@ export class PublishSender {
     publish.lastError = error;
     if (error.code === 'publisher-unknown') {
       publish.state = 'waiting';
-      queue.isBroken = true;
+      queue.breakAt(publish);
     } else if (error.retry) {
       publish.state = 'waiting';
       // of these errors, only `order` rules out that a node has stored it
       if (error.code !== 'order') publish.isNotStored = false;
       this.#delay(queue, now, error.code);
     } else {
-      queue.isBroken ||= !publish.hasExplicitId;
+      // a node says `refused` only after it has asked the owner about earlier attempts
+      const isRefused = error.code === 'refused';
+      publish.isNotStored ||= isRefused;
+      queue.breakAt(publish, isRefused);
       if (!publish.hasExplicitId) queue.refusal ??= error;
       // if an earlier attempt may have stored it, its outcome is uncertain
       this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
@@ -270,7 +274,7 @@ export class PublishSender {
 
   /** Continues a broken queue with a new publisher session, once all answers have arrived. */
   #repairQueue(queue: PublishQueue, now: number): void {
-    if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
+    if (!queue.isBroken || queue.window.some(({ state, seq }) => state === 'sent' || seq < queue.refusedSeq)) return;
     const windowLength = queue.window.length;
     const { refusal } = queue;
     const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
@@ -338,7 +342,7 @@ export class PublishSender {
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
-        queue.isBroken ||= !publish.hasExplicitId;
+        queue.breakAt(publish);
         this.#finish(queue, publish, uncertainOutcome(publish, 'no answer in time'));
       }
       if (queue.isBroken) this.#repairQueue(queue, now);
