@@ -41,7 +41,15 @@ export class AccessControl {
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
     this.#gate = new AppGate(callbacks, { warn, permissions });
     this.#authenticator = new Authenticator(options, this.#gate, { stats, warn, expiry: this.#expiry, permissions });
-    this.#publishHook = new PublishHook(options, appCallbacks.onPublish, { warn, newId: () => core().newId() });
+    this.#publishHook = new PublishHook(options, appCallbacks.onPublish, {
+      warn,
+      newId: () => core().newId(),
+      publish: (message, ageMs) =>
+        new Promise((done) => {
+          core().publish({ ...message, firstTriedAt: ports.now() - ageMs, done }, ports.now());
+          ports.requestFlush();
+        }),
+    });
     this.revoker = new Revoker(ports);
   }
 

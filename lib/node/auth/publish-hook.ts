@@ -1,12 +1,16 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
 import { matches } from '../../core/pattern.js';
+import { checkMayEnd, senderOf } from '../../core/session/grants.js';
 import type { Grants } from '../../core/session/types.js';
+import type { AppendRequest, AppendResult } from '../../core/types.js';
 import { encodeBase64 } from '../../wire/base64.js';
 import type { Data, PublishItem } from '../../wire/client.js';
 import { messageIdOf } from '../../wire/entry.js';
+import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { isEnd } from '../../wire/message-kind.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
 import type { OnPublish, Who } from '../embedding.js';
@@ -19,6 +23,7 @@ const REFUSING_STATUSES = [400, 403, 422];
 
 export interface PublishHookPorts {
   newId(): string;
+  publish(message: Omit<AppendRequest, 'done' | 'firstTriedAt'>, ageMs: number): Promise<AppendResult>;
   /** Logs a warning for operators. */
   warn(text: string): void;
 }
@@ -37,17 +42,20 @@ export class PublishHook {
   readonly #onPublish: OnPublish | undefined;
   readonly #rules: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
   readonly #isUsed: boolean;
+  readonly #hasApiKey: boolean;
   readonly #ports: PublishHookPorts;
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
     this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : postingTo(options, ports.warn));
     this.#rules = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
     this.#isUsed = this.#onPublish !== undefined || this.#rules.some(([, schema]) => schema !== undefined);
+    this.#hasApiKey = options.apiKey.length > 0;
     this.#ports = ports;
   }
 
   appliesTo({ grants }: Sender): boolean {
-    return this.#isUsed && grants.isApp !== true;
+    // without an API key, clients may have the rights of an app, which must not switch the checks off
+    return this.#isUsed && !(grants.isApp === true && this.#hasApiKey);
   }
 
   /** The messages as they are to be stored; a refused one has an `error`. The app is asked about one after the other. */
@@ -58,8 +66,11 @@ export class PublishHook {
   ): Promise<PublishItem[]> {
     const who = { user: sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
     const checked: PublishItem[] = [];
+    /** By publisher and channel, the number of a message that has failed. */
+    const holes = new Map<string, number>();
     for (const item of items) {
       const previous = checked.at(-1)?.error;
+      const sequence = `${item.publisher} ${item.channel}`;
       try {
         // the client sends it again after the one without an answer, and so in order
         if (previous instanceof NoAnswer) throw previous;
@@ -67,15 +78,17 @@ export class PublishHook {
         checkChannel(item.channel);
         if (item.id !== undefined) checkId(item.id);
         // the core refuses these, so the app must not act on them
-        const isForbidden =
-          !mayPublish(item.channel) || item.as !== undefined || (item.kind ?? 'ephemeral') !== 'ephemeral';
+        if (!mayPublish(item.channel)) throw plainError('forbidden');
+        checkMayEnd(item, sender.grants);
+        const user = senderOf(item, sender.user, sender.grants);
+        if ((item.seq ?? 0) > (holes.get(sequence) ?? Number.POSITIVE_INFINITY)) throw plainError('order');
+        const orEarlier = (error: unknown): Promise<PublishItem> => this.#earlierAttempt(item, user, error);
         checked.push(
-          isForbidden
-            ? { ...item, error: new HalodError('forbidden', 'this client may not publish this') }
-            : await this.#ask(who, item),
+          isEnd(item.kind) ? item : await this.#ask({ ...who, user: item.as ?? who.user }, item).catch(orEarlier),
         );
       } catch (error) {
         if (!(error instanceof HalodError)) throw error;
+        if (item.seq !== undefined && !holes.has(sequence)) holes.set(sequence, item.seq);
         checked.push({ ...item, error });
       }
     }
@@ -100,6 +113,23 @@ export class PublishHook {
       throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
     });
     return answer.data === undefined ? item : { ...item, data: this.#encode(answer.data) };
+  }
+
+  /**
+   * The app may have passed a message that it refuses now, at a node that died before it could answer. So this sends the owner an
+   * edit of a message that does not exist, with the same id and number. The owner never stores that, but recognises a duplicate
+   * first. If it is one, resolves with that edit, which gets the same answer again.
+   * @throws `error` if the message is not stored
+   */
+  async #earlierAttempt(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
+    const { channel, id, publisher = '', seq = 0, ageMs = 0 } = item;
+    const mayBeRetry = item.kind === undefined && (seq > 0 ? ageMs > 0 : id !== undefined);
+    if (!mayBeRetry || error instanceof NoAnswer) throw error;
+    const edit = { data: 'null', replaces: this.#ports.newId() };
+    const result = await this.#ports.publish({ channel, user, explicitId: id ?? '', publisher, seq, ...edit }, ageMs);
+    if (result.ok) return { ...item, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
+    const failure = new NoAnswer(result.code, result.message);
+    throw failure.retry && failure.code !== 'order' ? failure : error;
   }
 
   #encode(data: unknown): Data {
