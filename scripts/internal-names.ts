@@ -18,10 +18,10 @@ const PLATFORM = filesIn('node_modules/typescript/lib').filter((file) => /lib\.(
  * Internal too, although they have no capital letter or occur in one of those files. The client must not use one of them as the
  * name of a header, a field of JSON, or a property of the platform.
  */
-const ALSO_INTERNAL = `advance allow avoid avoids chars conn connections core covers deliver disconnect drop emit emitGap expire fail
-  finish greeting handle hasListener isActive item items main manager merge obstacle onDeleted onGap onMembers onState
-  onSubscribed own phase pick publishes reader readers redirects refusal resend sender started tick timeouts tries unanswered
-  waitForRoom window`;
+const ALSO_INTERNAL = `advance allow avoid avoids chars check conn connections core covers deliver disconnect drop emit emitGap expire fail
+  finish flush greeting handle hasListener isActive item items loading main manager merge obstacle onDeleted onGap onMembers onState
+  onSubscribed own phase pick publishes reader readers redirects refusal resend restart run sender started stop tick timeouts
+  tries unanswered waitForRoom window`;
 const COMMENT = /\/\*[\s\S]*?\*\//g;
 /** The declaration of a member of a class, an interface or a constant. */
 const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )*)\w+(?=\??(?:[(:<]| =))/gm;

@@ -82,11 +82,6 @@ export class PublishQueue {
   isBroken = false;
   /** The error without `retry` that has broken the session, if that was the cause. */
   refusal: ErrorBody | undefined;
-  /**
-   * The lowest number that the app has refused; 0 if there is none. No node has stored that message, nor therefore any later one.
-   * Earlier ones are still sent, although the session is broken.
-   */
-  refusedSeq = 0;
   #lastSeq = 0;
   /** The queued publishes begin at index `#queuedFrom`. Removing each one from the array would be slow. */
   #queued: PendingPublish[] = [];
@@ -139,13 +134,6 @@ export class PublishQueue {
     return publish;
   }
 
-  /** Ends the session because of this publish, unless that has no number. */
-  breakAt({ seq }: PendingPublish, isRefused?: boolean): void {
-    if (seq === 0) return;
-    if (!this.isBroken || seq < this.refusedSeq) this.refusedSeq = isRefused ? seq : 0;
-    this.isBroken = true;
-  }
-
   remove(publish: PendingPublish): void {
     const i = this.window.indexOf(publish);
     if (i >= 0) this.window.splice(i, 1);
@@ -164,7 +152,6 @@ export class PublishQueue {
    * go back to the head of the queue, to get new numbers. Removes and returns the others, which may or may not be stored.
    */
   startNewSession(publisher: string): PendingPublish[] {
-    if (this.refusedSeq > 0) for (const publish of this.window) publish.isNotStored = true;
     const notStored = this.window.filter((publish) => publish.isNotStored);
     const uncertain = this.window.filter((publish) => !publish.isNotStored);
     this.window.length = 0;
@@ -180,7 +167,6 @@ export class PublishQueue {
     this.#lastSeq = 0;
     this.publisher = publisher;
     this.isBroken = false;
-    this.refusedSeq = 0;
     this.refusal = undefined;
     this.retryAt = 0;
     return uncertain;

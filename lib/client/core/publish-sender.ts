@@ -107,8 +107,7 @@ export class PublishSender {
       if (conn === null) continue;
       this.#fillWindow(queue);
       for (const publish of queue.window) {
-        if (publish.state === 'waiting' && (!queue.isBroken || publish.seq < queue.refusedSeq))
-          this.#addToFrame(drafts, conn, publish, now);
+        if (publish.state === 'waiting' && !queue.isBroken) this.#addToFrame(drafts, conn, publish, now);
       }
       if (!queue.hasNext) this.#dueQueues.delete(queue);
     }
@@ -229,17 +228,16 @@ export class PublishSender {
     publish.lastError = error;
     if (error.code === 'publisher-unknown') {
       publish.state = 'waiting';
-      queue.breakAt(publish);
+      queue.isBroken = true;
     } else if (error.retry) {
       publish.state = 'waiting';
       // of these errors, only `order` rules out that a node has stored it
       if (error.code !== 'order') publish.isNotStored = false;
       this.#delay(queue, now, error.code);
     } else {
-      // a node says `refused` only after it has asked the owner about earlier attempts
-      const isRefused = error.code === 'refused';
-      publish.isNotStored ||= isRefused;
-      queue.breakAt(publish, isRefused);
+      // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
+      for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
+      queue.isBroken ||= !publish.hasExplicitId;
       if (!publish.hasExplicitId) queue.refusal ??= error;
       // if an earlier attempt may have stored it, its outcome is uncertain
       this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
@@ -274,7 +272,7 @@ export class PublishSender {
 
   /** Continues a broken queue with a new publisher session, once all answers have arrived. */
   #repairQueue(queue: PublishQueue, now: number): void {
-    if (!queue.isBroken || queue.window.some(({ state, seq }) => state === 'sent' || seq < queue.refusedSeq)) return;
+    if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const windowLength = queue.window.length;
     const { refusal } = queue;
     const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
@@ -342,7 +340,7 @@ export class PublishSender {
       }
       for (const publish of [...queue.window]) {
         if (publish.deadlineAt > now) break;
-        queue.breakAt(publish);
+        queue.isBroken ||= !publish.hasExplicitId;
         this.#finish(queue, publish, uncertainOutcome(publish, 'no answer in time'));
       }
       if (queue.isBroken) this.#repairQueue(queue, now);
