@@ -3,7 +3,7 @@
 import type { NodeOptions } from '../config/options.js';
 import type { Core } from '../core/node.js';
 import type { Random } from '../core/random.js';
-import type { Unreached } from './app/unreached.js';
+import type { Entry } from '../wire/entry.js';
 import type { AppGate } from './auth/app-gate.js';
 import type { Authenticator } from './auth/authenticator.js';
 import type { Origins } from './auth/origin.js';
@@ -28,7 +28,8 @@ export interface NodeContext {
   readonly authenticator: Authenticator;
   readonly gate: AppGate;
   readonly publishHook: PublishHook;
-  readonly unreached: Unreached;
+  /** Learns which messages to their own channels users have taken: see app/unreached.ts. */
+  readonly unreached: { watches(channel: string): boolean; onTaken(user: string, entry: Entry): void };
   readonly revoker: Revoker;
   readonly origins: Origins;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
