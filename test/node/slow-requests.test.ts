@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import { Permissions } from '../../lib/core/access/permissions.js';
 import { Revocations } from '../../lib/core/access/revocations.js';
+import { Slices } from '../../lib/core/slices.js';
 import type { AppendRequest } from '../../lib/core/types.js';
 import { AppGate } from '../../lib/node/auth/app-gate.js';
 import { Authenticator } from '../../lib/node/auth/authenticator.js';
@@ -44,7 +45,8 @@ async function listen(t: ExecutionContext): Promise<TestServer> {
     authenticator,
     origins: { check: () => {} },
     random: { name: () => 'name' },
-    core: { permissions, publish: (request: AppendRequest) => void publishes.push(request) },
+    publishHook: { appliesTo: () => false },
+    core: { permissions, slices: new Slices(() => {}), publish: (request: AppendRequest) => void publishes.push(request) },
     quotas: new Quotas(options, { stats, now: () => 0, warn: (text) => t.fail(text) }),
     backlog: new ClientBacklogs(options.clientMemory, stats),
     boundary: new Boundary(

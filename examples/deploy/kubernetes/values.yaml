@@ -53,7 +53,7 @@ podMonitor:
 
 resources:
   requests: {cpu: 250m, memory: 512Mi}
-  limits: {memory: 1Gi}
+  limits: {memory: 2Gi}         # a full node with the default options: see docs/operations.md
 podSecurityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 nodeSelector: {}

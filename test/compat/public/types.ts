@@ -21,6 +21,7 @@ const INTERNAL: Readonly<Record<string, readonly string[]>> = {
     'onDeleted',
     'onGap',
     'onMembers',
+    'onState',
     'onSubscribed',
     'reader',
     'waitForRoom',
