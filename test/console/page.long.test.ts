@@ -29,6 +29,10 @@ testWithChromium('the console shows the nodes, watches a channel and publishes t
     await page.evaluate(() => scrollTo(0, 0));
     t.deepEqual(await offScreen(page, '#health, #nodes td:not(:empty)'), []);
     t.true((await line.locator('> span').boundingBox())!.width > 0.8 * PHONE.width);
+
+    await first.publish('room:1', 'Dinner', { key: '<b>topic' });
+    await page.getByText('1 key').click();
+    t.is(await page.textContent('#state dl'), '<b>topic"Dinner"');
     t.deepEqual(errors, []);
 
     await first.close({ drain: false });

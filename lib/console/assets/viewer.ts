@@ -8,6 +8,7 @@ type Client = ReturnType<ClientModule['connect']>;
 /** Where every node serves halod/client. */
 const CLIENT_MODULE = '/console/client/index.js';
 const LINES_KEPT = 500;
+const KEYS_SHOWN = 100;
 
 const byId = <T extends HTMLElement>(id: string): T => document.getElementById(id) as T;
 
@@ -25,6 +26,7 @@ export function startViewer(): void {
     const after = byId<HTMLSelectElement>('after').value;
     const { connect } = (await import(CLIENT_MODULE)) as ClientModule;
     list.replaceChildren();
+    showState(new Map());
     void client?.close();
     const key = apiKey();
     // The key is sent in a header, which browsers cannot do with a WebSocket. With `relay` this node does not redirect the
@@ -39,9 +41,14 @@ export function startViewer(): void {
     });
     try {
       const subscription = newClient.subscribe(channel, { after });
-      subscription.on('message', (message) => {
-        append(list, clock(message.time), jsonElement(message.data), message.id);
+      subscription.on('message', ({ time, data, id, key }) => {
+        append(list, clock(time), jsonElement(data), key === undefined ? id : `key ${key}`);
       });
+      subscription.on('edited', ({ time, data, id }) => append(list, clock(time), jsonElement(data), `edit of ${id}`));
+      // a subscription of its own, so that messages do not wait for the state
+      const keys = newClient.subscribe(channel, { state: true });
+      for (const ignored of ['message', 'gap', 'error'] as const) keys.on(ignored, () => undefined);
+      keys.on('state', showState);
       subscription.on('gap', (gap) => problem(list, `messages are missing here (${gap.reason})`));
       subscription.on('error', (error) => problem(list, error.message));
     } catch (error) {
@@ -64,6 +71,21 @@ export function startViewer(): void {
       status.textContent = (error as Error).message;
     }
   });
+}
+
+function showState(state: ReadonlyMap<string, unknown>): void {
+  const details = byId('state');
+  const rows: HTMLElement[] = [];
+  for (const [key, value] of state) {
+    if (rows.length === 2 * KEYS_SHOWN) break;
+    const cell = document.createElement('dd');
+    cell.append(jsonElement(value));
+    rows.push(textElement('dt', key), cell);
+  }
+  const more = state.size > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : '';
+  details.hidden = state.size === 0;
+  details.querySelector('summary')!.textContent = `${state.size} ${state.size === 1 ? 'key' : 'keys'}${more}`;
+  details.querySelector('dl')!.replaceChildren(...rows);
 }
 
 function readData(text: string): unknown {
