@@ -3,6 +3,7 @@ import type { ScaleCase } from './case.js';
 import { crowd } from './cases/crowd.js';
 import { fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
+import { fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
 import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
 import { backup, handover, joining, newChannels } from './cases/moving-history.js';
@@ -21,6 +22,8 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   catchUp,
   deletion,
   clearing,
+  fewKeys,
+  manyKeys,
   backup,
   newChannels,
   handover,

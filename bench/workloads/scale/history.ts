@@ -12,6 +12,7 @@ export interface FillerMessage {
   readonly channel: string;
   readonly data: string;
   readonly id?: string;
+  readonly key?: string;
 }
 
 /** Publishes `count` messages in batches, one batch at a time. Resolves with their positions. @throws if one is refused */
