@@ -1,6 +1,6 @@
 /**
  * Publishes the messages of a checkpoint. They are numbered within each channel, so its owner stores each of them once and in
- * order however often it is sent, and whether or not the history still holds it (R4 in core/channel/README.md).
+ * order however often it is sent, and whether or not the history still holds it (R4 in docs/design/channels.md).
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendResult } from '../../core/types.js';

@@ -39,6 +39,12 @@ const WITHOUT_NUMBERS_AND_IDS: Edit = {
 
 export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
+    name: 'a new copy gets no values that have left the history',
+    edit: { file: 'core/channel/slot-copy', find: 'store.keys.keepsIn(slot.number)', replace: 'false' },
+    profiles: ['keys'],
+    seedsMax: 8,
+  },
+  {
     name: 'a new owner answers readers before it has delivered what it holds',
     edit: { file: 'core/channel/channels', find: 'this.store.channel(channel)?.isBehind !== true', replace: 'true' },
     profiles: ['arrivals'],
