@@ -35,7 +35,7 @@ testWithPython('a reader and a publisher in Python continue at another node when
   const writer = python(t, urls, 'for n in range(300): print(halod.publish("room", n)["copies"])');
   await until(() => reader.lines.length > 20, 'the first messages');
   await dying.close({ drain: false });
-  await until(() => reader.lines.length >= 300, 'all messages');
+  await until(() => reader.lines.length >= 300 && writer.lines.length >= 300, 'all messages and answers');
   t.deepEqual(reader.lines, numbersBelow(300));
   t.is(writer.lines.length, 300);
 });
