@@ -1,5 +1,7 @@
 /** Nodes with few descriptors and more readers than they have room for. */
-import { Agent, type IncomingMessage, request } from 'node:http';
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { Worker } from 'node:worker_threads';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
 import { until } from '../../bench/torture/harness/cluster.js';
@@ -23,16 +25,24 @@ async function start(t: ExecutionContext, seed?: string): Promise<string> {
   return node.url;
 }
 
-/** Follows redirects. Without an agent, each request has a new connection. */
-async function send(url: string, headers = {}, body?: string, agent: Agent | false = false): Promise<IncomingMessage> {
+/** Follows redirects. Each request has a new connection. */
+async function send(url: string, headers = {}, body?: string): Promise<IncomingMessage> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST';
-    request(url, { method, headers, agent }, resolve).on('error', reject).end(body);
+    request(url, { method, headers, agent: false }, resolve).on('error', reject).end(body);
   });
   response.on('error', () => undefined);
   if (response.statusCode !== 307) return response;
   response.resume();
-  return send(response.headers.location!, headers, body, agent);
+  return send(response.headers.location!, headers, body);
+}
+
+/**
+ * More retrying readers than the reserve has room for can push out a connection before its request has arrived. So a caller has
+ * three tries, as a probe of Kubernetes has.
+ */
+function inThreeTries<T>(call: () => Promise<T>): Promise<T> {
+  return call().catch(call).catch(call);
 }
 
 async function textOf(response: IncomingMessage): Promise<string> {
@@ -47,7 +57,8 @@ async function clientsOf(url: string): Promise<number> {
 /** Resolves when the node knows the load of a second one. */
 async function untilPaired(url: string): Promise<void> {
   await until('two nodes', PATIENCE_MS, async () => {
-    const { nodes } = JSON.parse(await textOf(await send(`${url}/v1/cluster`, AS_APP))) as ClusterInfo;
+    const answer = await inThreeTries(() => send(`${url}/v1/cluster`, AS_APP));
+    const { nodes } = JSON.parse(await textOf(answer)) as ClusterInfo;
     return nodes.filter(({ state, connections }) => state === 'alive' && connections >= 0).length === 2;
   });
 }
@@ -99,30 +110,28 @@ test.serial('a full node answers monitoring, the app and a new node while refuse
   t.is(refusal.statusCode, 429);
   t.regex(await textOf(refusal), new RegExp(`${ROOM} clients`));
 
-  let isOver = false;
-  t.teardown(() => {
-    isOver = true;
-  });
-  const statuses = new Set<number | undefined>();
-  const retry = async (agent: Agent): Promise<void> => {
-    while (!isOver) {
-      const response = await send(stream, {}, undefined, agent).catch(() => undefined);
-      if (response !== undefined) statuses.add(response.resume().statusCode);
-    }
-  };
-  for (let i = 0; i < DESCRIPTORS; i++) void retry(new Agent({ keepAlive: true }));
+  // in this thread they would delay the requests below, which would then look like unused connections
+  const workerData = { url: stream, count: DESCRIPTORS };
+  const readers = new Worker(new URL('retrying-readers.js', import.meta.url), { workerData });
+  t.teardown(() => readers.terminate().then(() => undefined));
+  const statuses = new Set<number>();
+  readers.on('message', (status) => statuses.add(status));
+  await once(readers, 'message');
 
   for (let i = 0; i < 5; i++) {
     for (const path of ['/livez', '/readyz', '/metrics', '/v1/cluster'])
-      t.is((await send(full + path, AS_APP)).resume().statusCode, 200, path);
-    t.is((await send(`${full}/v1/publish`, AS_APP, '{"channel":"hall","data":1}')).resume().statusCode, 200);
+      t.is((await inThreeTries(() => send(full + path, AS_APP))).resume().statusCode, 200, path);
+    const published = await inThreeTries(() => send(`${full}/v1/publish`, AS_APP, '{"channel":"hall","data":1}'));
+    t.is(published.resume().statusCode, 200);
   }
-  const publisher = new WebSocket(`${full}/v1/ws`, { headers: AS_APP });
-  publisher.on('error', () => undefined);
-  publisher.on('open', () => publisher.send('{"type":"publish","ref":1,"messages":[{"channel":"hall","data":2}]}'));
   let answers = '';
-  publisher.on('message', (data) => {
-    answers += String(data);
+  await inThreeTries(async () => {
+    const publisher = new WebSocket(`${full}/v1/ws`, { headers: AS_APP }).on('error', () => undefined);
+    publisher.on('message', (data) => {
+      answers += String(data);
+    });
+    await once(publisher, 'open');
+    publisher.send('{"type":"publish","ref":1,"messages":[{"channel":"hall","data":2}]}');
   });
   await until('the publisher is answered', PATIENCE_MS, () => answers.includes('"copies":1'));
   await start(t, full);
