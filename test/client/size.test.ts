@@ -93,7 +93,7 @@ test('no public name is shortened', async (t) => {
   const names = new Set(
     lines
       .filter((line) => /^(?:export halod\/(?:client|react)|frame|stream) /.test(line))
-      .flatMap((line) => line.match(/\w+/g) ?? []),
+      .flatMap((line) => line.replace(': exists at run time', '').match(/\w+/g) ?? []),
   );
   const internal = internalNames();
   t.regex('resumeAfter', internal);
