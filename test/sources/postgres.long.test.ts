@@ -85,6 +85,8 @@ testWithServers(
     t.deepEqual(await reading.upTo(9), [1, 4, 5, 6, 7, 8, 9]);
     // as after pg_dump and pg_restore: another file for the sequence, but the same rows
     await sql('alter sequence cleaned_id_seq restart 6');
+    // long enough for the source to look at the sequence while it is unused
+    await sql('select pg_sleep(1.2)');
     await queue().write('cleaned', orders(10));
     t.deepEqual((await reading.upTo(10)).slice(-3), [8, 9, 10]);
     t.like(await reading.statusWhen(({ lag }) => lag === 0), { losses: 2 });

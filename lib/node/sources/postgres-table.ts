@@ -118,11 +118,11 @@ export class OutboxTable {
     return rows[0]?.digest;
   }
 
-  /** False if the user may not see the sequence. */
+  /** False if the user may not see the sequence, or if it has been restarted and has not handed out an id since. */
   async isSequenceBelow(id: string): Promise<boolean> {
     const query = `
       select case when has_sequence_privilege($1::text, 'select, usage')
-        then coalesce(pg_sequence_last_value($1::text::regclass), 0) < $2::bigint end as is_below`;
+        then pg_sequence_last_value($1::text::regclass) < $2::bigint end as is_below`;
     return (await this.#client.query(query, [this.#sequence, id])).rows[0].is_below === true;
   }
 }
