@@ -76,7 +76,7 @@ export class ChannelState {
     for (let after: string | undefined = 'state'; after; ) {
       const { messages, more }: History = await this.#calls.client.history(this.#channel, { after });
       pages.push(messages);
-      after = more && `state-${messages.at(-1)!.version}`;
+      after = more && `state-${messages[messages.length - 1]!.version}`;
     }
     for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
     for (const message of [...pages.flat(), ...this.#meanwhile]) this.#apply(message);

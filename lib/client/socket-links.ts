@@ -62,7 +62,7 @@ export function overWebSocket(ports: LinkPorts): Link {
       isClosed = true;
       socket?.close(1000, '');
       // the package ws would keep the process alive for 30 s if the node does not answer
-      if (socket?.terminate) setTimeout(() => socket!.terminate!(), CLOSE_TIMEOUT_MS).unref?.();
+      if (socket?.terminate) afterCloseTimeout(() => socket!.terminate!());
     },
   };
 }
@@ -126,9 +126,14 @@ export function overHttp(ports: LinkPorts): Link {
     close() {
       isClosed = true;
       // the last packet, which confirms the close, needs a moment
-      setTimeout(() => {
+      afterCloseTimeout(() => {
         for (const abort of requests) abort.abort();
-      }, CLOSE_TIMEOUT_MS).unref?.();
+      });
     },
   };
+}
+
+/** In Node, the wait does not keep the process alive. */
+function afterCloseTimeout(act: () => void): void {
+  (setTimeout(act, CLOSE_TIMEOUT_MS) as { unref?(): void }).unref?.();
 }

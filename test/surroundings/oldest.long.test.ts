@@ -42,11 +42,14 @@ function lowestOf(range: string): string {
   return `${major}.${minor}.${patch}`;
 }
 
+/** The tests of sources run only one version of these, as docs/support.md says. */
+const CLIENTS_OF_SOURCES = ['@platformatic/kafka', 'pg', 'redis'];
+
 test('the versions under test are the lowest that package.json allows', async (t) => {
   const [halod, oldest] = await Promise.all([packageIn(ROOT), packageIn(OLDEST)]);
   const ranges = { ...halod.dependencies, ...halod.peerDependencies };
-  for (const name of [...Object.keys(halod.peerDependencies), ...DEPENDENCIES])
-    t.is(oldest.dependencies[name], lowestOf(ranges[name]!), name);
+  const peers = Object.keys(halod.peerDependencies).filter((name) => !CLIENTS_OF_SOURCES.includes(name));
+  for (const name of [...peers, ...DEPENDENCIES]) t.is(oldest.dependencies[name], lowestOf(ranges[name]!), name);
 });
 
 testWithOldest('the tests of the adapters and of the React hooks pass with the lowest versions', async (t) => {
