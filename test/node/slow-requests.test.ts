@@ -46,7 +46,11 @@ async function listen(t: ExecutionContext): Promise<TestServer> {
     origins: { check: () => {} },
     random: { name: () => 'name' },
     publishHook: { appliesTo: () => false },
-    core: { permissions, slices: new Slices(() => {}), publish: (request: AppendRequest) => void publishes.push(request) },
+    core: {
+      permissions,
+      slices: new Slices(() => {}),
+      publish: (request: AppendRequest) => void publishes.push(request),
+    },
     quotas: new Quotas(options, { stats, now: () => 0, warn: (text) => t.fail(text) }),
     backlog: new ClientBacklogs(options.clientMemory, stats),
     boundary: new Boundary(
