@@ -25,7 +25,7 @@ export interface ClientsReport {
   readonly clients: number;
   /** How many more it can serve. */
   readonly room: number;
-  /** Channels with so many readers that any node serves the anonymous ones. */
+  /** Channels large enough that any node may serve their anonymous readers. */
   readonly crowds: readonly string[];
 }
 

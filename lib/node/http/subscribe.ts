@@ -153,7 +153,7 @@ export function checkServing(context: NodeContext): void {
 
 /**
  * Redirects the reader if another node should serve it, and returns whether it did.
- * @throws HalodError `too-many` if there is no room for it
+ * @throws HalodError `too-many` if no node has capacity for the reader
  */
 function redirect(reader: Reader, context: NodeContext): boolean {
   const { request, response, target, access, channels } = reader;

@@ -6,7 +6,7 @@ import { Deque } from '../../core/memory/deque.js';
 import type { Slices, Work } from '../../core/slices.js';
 import type { Stats } from '../stats.js';
 
-/** So many readers of one message are flushed in the same turn, so that small rooms never wait for large ones. */
+/** How many readers of one message are flushed in the same turn, so that small rooms never wait for large ones. */
 const READERS_AT_ONCE = 64;
 /** The most that a turn spends on all such writes, in the unit of `Slices`. */
 const COST_AT_ONCE = 10_000;
