@@ -1,8 +1,9 @@
 /**
- * The last step of `npm run build`: copies pages, styles and pictures next to the compiled modules, writes the bundles, and
- * makes the command executable. Run it from the root of the repository.
+ * The last step of `npm run build`: removes modules whose source is gone, copies pages, styles and pictures next to the compiled
+ * modules, writes the bundles, and makes the command executable. Run it from the root of the repository.
  */
-import { chmod, cp, mkdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { chmod, cp, mkdir, readdir, rm } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import { writeBundles, writeCommonJsTypes } from './bundles.js';
 
@@ -11,6 +12,12 @@ const PAGES = ['lib/console/assets', 'examples/demo/page'];
 const COPIED_EXTENSIONS = new Set(['', '.html', '.css', '.svg', '.ico', '.png', '.webmanifest']);
 
 const out = process.argv[2] ?? 'dist';
+// tsc leaves them behind, so they would be run as tests, and packed
+for (const file of await readdir(out, { recursive: true })) {
+  const name = /^(.*)\.js\.map$/.exec(file)?.[1];
+  if (name === undefined || existsSync(`${name}.ts`) || existsSync(`${name}.tsx`)) continue;
+  await Promise.all(['.js', '.js.map', '.d.ts'].map((extension) => rm(join(out, name + extension), { force: true })));
+}
 for (const page of PAGES) {
   const target = join(out, page);
   await mkdir(target, { recursive: true });
