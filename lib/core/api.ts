@@ -119,7 +119,7 @@ export interface NodePorts {
   /** Absent if history is in memory only. */
   readonly journal?: JournalPort;
   readonly commits?: CommitWatcher;
-  /** The result of `revocations()` has changed, and should be stored. */
+  /** `revocations.all` has changed, and should be stored. */
   revocationsChanged?(): void;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */
   readonly savedMembership?: { read(): SavedMembership | null; write(saved: SavedMembership): void };

@@ -10,10 +10,9 @@ import { WIRE_VERSIONS } from '../wire/handshake.js';
 import type { Generation, NodeId } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
 import { decodeFrame } from '../wire/peer-frame.js';
-import type { Revocation } from '../wire/revocations.js';
 import { ROUTING_FROM } from '../wire/routing.js';
 import type { Permissions } from './access/permissions.js';
-import type { RevocationRequest } from './access/revocations.js';
+import type { RevocationRequest, Revocations } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
 import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback } from './api.js';
 import type { Channels } from './channel/channels.js';
@@ -124,6 +123,11 @@ export class Core {
 
   get permissions(): Permissions {
     return this.#parts.permissions;
+  }
+
+  /** For storing them, and for restoring them before `start`. New ones go through `revoke`. */
+  get revocations(): Pick<Revocations, 'all' | 'merge'> {
+    return this.#parts.revocations;
   }
 
   // lifecycle
@@ -238,12 +242,6 @@ export class Core {
     this.#afterInput(now);
   }
 
-  /** Other nodes consider the member alive, but this node cannot reach it, so messages to it must go through another node. */
-  isCutOff(peer: NodeId): boolean {
-    const member = this.membership.get(peer);
-    return this.#parts.network.isUnreachable(peer) && member !== undefined && isLive(member);
-  }
-
   onDialFailed(url: string, why: DialFailure, now: number): void {
     this.membership.onDialFailed(url, why);
     this.#afterInput(now);
@@ -315,16 +313,6 @@ export class Core {
     this.#afterCall();
   }
 
-  /** All revocations, to be stored for the next start of this node. */
-  revocations(): readonly Revocation[] {
-    return this.#parts.revocations.all;
-  }
-
-  /** Restores stored revocations. Call it before `start`. */
-  restoreRevocations(revocations: readonly Revocation[]): void {
-    this.#parts.revocations.merge(revocations);
-  }
-
   history(...query: Parameters<HistoryQueries['history']>): void {
     this.#parts.queries.history(...query);
     this.#afterCall();
@@ -353,11 +341,6 @@ export class Core {
   /** `owner` is this node if no node owns the slot. */
   locate(channel: string): ChannelLocation {
     return this.#parts.directory.locate(channel);
-  }
-
-  /** The public key of a member. */
-  keyOf(id: NodeId): Uint8Array | undefined {
-    return this.membership.get(id)?.record.key;
   }
 
   cluster(): ClusterInfo {

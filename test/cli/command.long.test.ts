@@ -156,7 +156,7 @@ test('disconnect, kick and revoke say on how many nodes they took effect', async
     t.is(code, 0);
     t.is(stdout.trim(), shown);
   }
-  const kinds = node.core.revocations().map(({ kind, subject }) => `${kind} ${subject}`);
+  const kinds = node.core.revocations.all.map(({ kind, subject }) => `${kind} ${subject}`);
   t.deepEqual(kinds, ['disconnect bob', 'kick bob', 'user bob', 'token jti-1']);
 });
 

@@ -121,7 +121,7 @@ test('text files keep their meaning if an editor on Windows has saved them', asy
     const node = await startNode(t, { data });
     t.is(node.id, id);
     t.is(await readFile(join(data, 'generation'), 'utf8'), '4000000000001\n');
-    t.like(node.core.revocations(), [{ subject: 'mallory' }]);
+    t.like(node.core.revocations.all, [{ subject: 'mallory' }]);
     await node.close();
   }
 });

@@ -147,5 +147,5 @@ test('only apps can revoke access, and a call with missing, extra or invalid fie
   ] as const) {
     t.is((await post(node, path, body, asApp)).status, 400, `${path} ${JSON.stringify(body)}`);
   }
-  t.deepEqual(node.core.revocations(), []);
+  t.deepEqual(node.core.revocations.all, []);
 });

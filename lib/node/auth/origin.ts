@@ -13,6 +13,7 @@ import { nodeUrlOf } from '../../config/node-url.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/node.js';
 import { HalodError } from '../../wire/errors.js';
+import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { credentialsFrom, readTarget } from '../http/request.js';
 import type { Stats } from '../stats.js';
@@ -30,7 +31,7 @@ export class Origins {
   readonly #authenticator: Pick<Authenticator, 'isApiKey'>;
   readonly #signer: Signer;
   readonly #stats: Stats;
-  readonly #core: () => Pick<Core, 'cluster' | 'keyOf'>;
+  readonly #core: () => Pick<Core, 'cluster' | 'membership'>;
   readonly #usesTokens: boolean;
   readonly #usesCookies: boolean;
   /** From `--origin`. */
@@ -48,7 +49,7 @@ export class Origins {
     authenticator: Pick<Authenticator, 'isApiKey'>,
     signer: Signer,
     stats: Stats,
-    core: () => Pick<Core, 'cluster' | 'keyOf'>,
+    core: () => Pick<Core, 'cluster' | 'membership'>,
   ) {
     this.#authenticator = authenticator;
     this.#signer = signer;
@@ -167,7 +168,8 @@ export class Origins {
 
   #hasOriginProof({ url = '/' }: RequestHead): boolean {
     const proof = readTarget(url).query.get(ORIGIN_PROOF_PARAMETER);
-    return proof !== null && isValidOriginProof(proof, (node) => this.#core().keyOf(node), Date.now());
+    const keyOf = (node: NodeId): Uint8Array | undefined => this.#core().membership.get(node)?.record.key;
+    return proof !== null && isValidOriginProof(proof, keyOf, Date.now());
   }
 
   #isNode(host: string): boolean {

@@ -64,17 +64,17 @@ export class Revoker {
   /** @throws Error if the revocations cannot be read */
   async open(directory: string): Promise<void> {
     if (directory === '') return;
-    this.#file = new RevocationFile(directory, () => this.#ports.core().revocations());
+    this.#file = new RevocationFile(directory, () => this.#ports.core().revocations.all);
     this.#revocations = await this.#file.read();
   }
 
   restore(core: Core): void {
-    core.restoreRevocations(this.#revocations);
+    core.revocations.merge(this.#revocations);
   }
 
   /** Called when this node or another one has revoked something. */
   onChange(): void {
-    this.#revocations = this.#ports.core().revocations();
+    this.#revocations = this.#ports.core().revocations.all;
     this.#file?.save().catch((error: Error) => {
       this.#ports.warn(`could not write revocations to --data: ${error.message}`);
     });

@@ -2,12 +2,18 @@
 import test from 'ava';
 import { Hosts, SECOND, START } from './hosts.js';
 
+const CHANNELS = Array.from({ length: 100 }, (_, i) => `room${i}`);
+
 for (const direction of ['both ways', 'one way'] as const) {
   test(`within two seconds, nodes give up a link that is cut ${direction}, and they reconnect after the cut`, (t) => {
     const cluster = new Hosts({ hosts: 3, seeds: [0, 1, 2] });
     for (const host of [0, 1, 2]) cluster.do({ ...START, host });
     cluster.run(5 * SECOND);
-    const cutOff = (host: number, other: number) => cluster.core(host)!.isCutOff(cluster.core(other)!.id);
+    // a node sends no clients to an owner that it cannot reach
+    const cutOff = (host: number, other: number) => {
+      const [core, { id }] = [cluster.core(host)!, cluster.core(other)!];
+      return core.homeOf(CHANNELS.find((channel) => core.locate(channel).owner.id === id)!).self;
+    };
     t.false(cutOff(0, 1));
     cluster.do({ kind: 'cut', from: [0], to: [1], forMs: 20 * SECOND });
     if (direction === 'both ways') cluster.do({ kind: 'cut', from: [1], to: [0], forMs: 20 * SECOND });
