@@ -1,7 +1,7 @@
 /** The option `channels`: other history limits, or no presence, for channels whose names match a pattern. */
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
-import { DAY, duration, flag, integer, KiB, MiB, type OptionKind, SECOND } from './kinds.js';
+import { duration, flag, integer, KiB, MiB, type OptionKind, SECOND, YEAR } from './kinds.js';
 import { type ChannelPatterns, OptionError, type StandardSchema } from './options.js';
 import { readValue } from './values.js';
 
@@ -19,8 +19,8 @@ export interface ParsedChannelOptions {
 const KINDS: Readonly<Record<string, OptionKind>> = {
   history: integer(0, 1_000_000),
   historyBytes: { type: 'bytes', min: KiB, max: 1_024 * MiB },
-  historyAge: duration(SECOND, 365 * DAY),
-  historyAgeMs: integer(SECOND, 365 * DAY),
+  historyAge: duration(SECOND, YEAR),
+  historyAgeMs: integer(SECOND, YEAR),
   keys: integer(0, LIMITS.keysMax),
   presence: flag,
 };

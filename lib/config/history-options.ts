@@ -1,6 +1,6 @@
 /** Options for how much history is kept, and where. */
 import { LIMITS } from '../wire/limits.js';
-import { DAY, duration, integer, KiB, MiB, option, SECOND, text } from './kinds.js';
+import { duration, integer, KiB, MiB, option, SECOND, text, YEAR } from './kinds.js';
 
 export const HISTORY_OPTIONS = [
   option('history', {
@@ -22,7 +22,7 @@ export const HISTORY_OPTIONS = [
   option('historyAgeMs', {
     name: 'history-age',
     placeholder: 'TIME',
-    kind: duration(SECOND, 365 * DAY),
+    kind: duration(SECOND, YEAR),
     default: 3_600 * SECOND,
     group: 'delivery',
     help: 'how long messages are kept',

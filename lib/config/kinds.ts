@@ -42,6 +42,7 @@ export const MiB = 1024 * KiB;
 /** Times are in milliseconds. */
 export const SECOND = 1_000;
 export const DAY = 86_400 * SECOND;
+export const YEAR = 365 * DAY;
 
 export const text = (bytesMax: number): OptionKind => ({ type: 'text', bytesMax });
 export const integer = (min: number, max: number): OptionKind => ({ type: 'integer', min, max });

@@ -1,5 +1,5 @@
 /** Options that decide who may do what. */
-import { DAY, duration, flag, KiB, option, SECOND, secrets, text } from './kinds.js';
+import { duration, flag, KiB, option, SECOND, secrets, text, YEAR } from './kinds.js';
 
 export const SECURITY_OPTIONS = [
   option('clusterSecret', {
@@ -53,8 +53,8 @@ export const SECURITY_OPTIONS = [
   option('tokenLifetimeMs', {
     name: 'token-lifetime',
     placeholder: 'TIME',
-    kind: duration(60 * SECOND, 365 * DAY),
-    default: 365 * DAY,
+    kind: duration(60 * SECOND, YEAR),
+    default: YEAR,
     group: 'security',
     help: 'tokens that are valid for longer are refused; at the maximum, 365d, they are accepted for that long',
   }),

@@ -1,6 +1,6 @@
 /** Reads a point in time. Only forms that mean the same in every country and time zone are accepted. */
 import { HalodError } from '../wire/errors.js';
-import { DAY } from './kinds.js';
+import { YEAR } from './kinds.js';
 
 /** Smaller numbers are more likely a date such as 20261225, or a duration, than a time before September 2001. */
 const SECONDS_MIN = 1_000_000_000;
@@ -18,7 +18,7 @@ const WITH_MONTH_NAME =
  */
 export function readTime(value: unknown, name: string, now: number): number {
   const ms = millisecondsOf(typeof value === 'string' ? value.trim() : value, name);
-  if (ms >= SECONDS_MIN * 1_000 && ms <= now + 365 * DAY) return Math.floor(ms);
+  if (ms >= SECONDS_MIN * 1_000 && ms <= now + YEAR) return Math.floor(ms);
   throw new HalodError(
     'bad-request',
     `${name} must be a time from 2002 to a year from now, such as 2026-12-31T12:00Z or 2026-12-31, or seconds since 1970`,

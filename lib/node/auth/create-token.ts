@@ -1,5 +1,6 @@
 /** Creates tokens for clients, signed with a secret that the nodes accept. */
 
+import { duration, SECOND, YEAR } from '../../config/kinds.js';
 import { readValue } from '../../config/values.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -22,8 +23,6 @@ export interface NewToken {
   readonly issuer?: string;
 }
 
-const YEAR_MS = 365 * 86_400_000;
-
 /** @throws HalodError `bad-request`, or OptionError for an invalid time */
 export async function createToken(token: NewToken): Promise<string> {
   const { user, secret, expires = '1h', channels, sockets, info, audience, issuer } = token;
@@ -32,8 +31,7 @@ export async function createToken(token: NewToken): Promise<string> {
   if (typeof secret !== 'string' || secret === '')
     throw new HalodError('bad-request', 'the secret is empty or not a string');
   const infoJson = info === undefined ? '' : encodeJson(info, 'the info of the user', LIMITS.userInfoBytesMax);
-  const kind = { type: 'duration', minMs: 1_000, maxMs: YEAR_MS } as const;
-  const validMs = readValue({ kind }, expires, 'expires') as number;
+  const validMs = readValue({ kind: duration(SECOND, YEAR) }, expires, 'expires') as number;
   const { SignJWT } = await import('jose');
   const claims = {
     ...(channels === undefined ? {} : { channels }),

@@ -3,6 +3,7 @@
  * before the caller gets an answer, and survives a restart of the whole cluster.
  */
 
+import { duration, YEAR } from '../../config/kinds.js';
 import { readTime } from '../../config/time.js';
 import { readValue } from '../../config/values.js';
 import type { RevocationRequest } from '../../core/access/revocations.js';
@@ -47,8 +48,6 @@ export interface RevokerPorts {
   /** Logs a warning for operators. */
   warn(text: string): void;
 }
-
-const YEAR_MS = 365 * 86_400_000;
 
 export class Revoker {
   readonly #ports: RevokerPorts;
@@ -135,8 +134,7 @@ function readUser(user: unknown): string {
 /** @throws HalodError */
 function readDurationMs(value: number | string): number {
   try {
-    const kind = { type: 'duration', minMs: 0, maxMs: YEAR_MS } as const;
-    return readValue({ kind }, value, 'for') as number;
+    return readValue({ kind: duration(0, YEAR) }, value, 'for') as number;
   } catch (error) {
     throw new HalodError('bad-request', (error as Error).message);
   }

@@ -4,6 +4,7 @@
  */
 import { subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
+import { YEAR } from '../../config/kinds.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Grants } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
@@ -53,8 +54,6 @@ export const CLOCK_SKEW_MS = 5_000;
 const CLOCK_AHEAD_MAX_MS = 15 * 3_600_000;
 /** The first of these that a token has names the application that it is for. */
 const AUDIENCE_CLAIMS = ['aud', 'azp', 'client_id'];
-/** The maximum of `--token-lifetime`. */
-const YEAR_MS = 365 * 86_400_000;
 /** Channel patterns that a token may have for reading, and as many for publishing. */
 const PATTERNS_MAX = 256;
 /** Cached tokens. Without the cache, each publish over HTTP would check the client's token again. */
@@ -217,7 +216,7 @@ function readClaims(
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
   if (validFrom > now + CLOCK_SKEW_MS) throw notYetValid('iat', validFrom - now);
-  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR_MS) {
+  if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR) {
     throw new HalodError('unauthorized', 'the token is valid for longer than --token-lifetime allows');
   }
   if (jti !== undefined && jti.length > LIMITS.revokedNameBytesMax) {
@@ -227,7 +226,7 @@ function readClaims(
     );
   }
   // revocations are kept for a year at most, so no token may outlast that
-  const expiresAt = Math.min(exp * 1_000, validFrom + YEAR_MS);
+  const expiresAt = Math.min(exp * 1_000, validFrom + YEAR);
   if (expiresAt + CLOCK_SKEW_MS < now)
     throw new HalodError('unauthorized', 'the token was issued more than a year ago');
   // a token without `iat` counts as old, so that any revocation of its user applies to it
