@@ -56,7 +56,7 @@ export function insert(client: pg.Pool | pg.PoolClient, table: string, values: r
   return client.query(`insert into ${table} (data) select * from jsonb_array_elements($1)`, [JSON.stringify(values)]);
 }
 
-export class PostgresQueue implements TestedQueue {
+class PostgresQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly pool: pg.Pool;
@@ -148,7 +148,7 @@ function recordsOf(topic: string, orders: readonly Order[]) {
   }));
 }
 
-export class KafkaQueue implements TestedQueue {
+class KafkaQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly library: KafkaLibrary;

@@ -104,7 +104,7 @@ function formatWanted({ nodes, why, moves }: WantedNodes): string {
 }
 
 /** The nodes' shares of the slots as one line, each in the colour of its node. Slots without an owner are dots. */
-export function shareBar({ nodes, slots }: ClusterAnswer, width: number): string {
+function shareBar({ nodes, slots }: ClusterAnswer, width: number): string {
   let bar = '';
   let drawn = 0;
   let owned = 0;

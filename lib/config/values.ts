@@ -116,7 +116,7 @@ function isValidSecret(item: unknown): boolean {
 }
 
 /** Describes valid values for error messages, such as "a whole number from 0 to 65535". */
-export function describeKind(kind: OptionKind): string {
+function describeKind(kind: OptionKind): string {
   switch (kind.type) {
     case 'flag':
       return 'true or false';

@@ -23,7 +23,6 @@ import {
   IS_ERASED,
   IS_FIRST,
   IS_NUMBERED,
-  IS_REMOVED,
   LOCAL_FLAGS,
   NAMES_ARE_ASCII,
   PART,
@@ -421,11 +420,6 @@ export class EntryReader {
 
   get isFirst(): boolean {
     return (this.#flags & IS_FIRST) !== 0;
-  }
-
-  /** Retention removed it. */
-  get isRemoved(): boolean {
-    return (this.#flags & IS_REMOVED) !== 0;
   }
 
   /** Hidden: another log has or had the same message. */

@@ -13,7 +13,7 @@ export const DATA_IS_BYTES = 128;
 /** Data never has both flags, so together they mean that the data was erased. */
 export const IS_ERASED = DATA_IS_ASCII | DATA_IS_BYTES;
 /** Used only in this node's memory: retention removed the entry. */
-export const IS_REMOVED = 256;
+const IS_REMOVED = 256;
 /** Used only in this node's memory: another log has or had the same message. */
 export const IS_DUPLICATE = 512;
 export const HAS_KIND = 1024;

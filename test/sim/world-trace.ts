@@ -4,18 +4,7 @@
  */
 
 /** `up` and `down`: a link was opened or closed. `note`: a remark by a checker. */
-export const TRACE_KINDS = [
-  'send',
-  'deliver',
-  'drop',
-  'up',
-  'down',
-  'start',
-  'stop',
-  'fault',
-  'stall',
-  'note',
-] as const;
+const TRACE_KINDS = ['send', 'deliver', 'drop', 'up', 'down', 'start', 'stop', 'fault', 'stall', 'note'] as const;
 export type TraceKind = (typeof TRACE_KINDS)[number];
 
 /** The hash covers a kind's place in the list, not its name. So a new kind must be added at the end to keep old hashes valid. */

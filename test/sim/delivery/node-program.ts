@@ -65,7 +65,7 @@ export function nameOf({ data }: Pick<Entry, 'data'>): readonly [publisher: stri
 /** How long a node takes to read its journal. */
 const JOURNAL_READ_MS = 300;
 
-export const isClient = (id: string): boolean => id.startsWith('client-');
+const isClient = (id: string): boolean => id.startsWith('client-');
 
 export class DeliveryNodeProgram implements Program {
   readonly id: NodeId;

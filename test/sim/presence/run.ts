@@ -49,7 +49,7 @@ const CLIENTS_START_MS = 400;
 /** This long after the faults end, all clients that were away have returned. */
 const CLIENTS_BACK_MS = 8_000;
 /** From this time on, all clients are connected and see each other. */
-export const ALL_CONNECTED_AT_MS = 6_000;
+const ALL_CONNECTED_AT_MS = 6_000;
 
 export function runPresence(scenario: PresenceScenario, onTraceLine?: (line: string) => void): PresenceOutcome {
   const { seed, nodes, clients, faults, finalCommands, faultsEndAt, recoveryMs, clientsMayLeave } = scenario;
