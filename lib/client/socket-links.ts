@@ -1,4 +1,4 @@
-/** The ways that the packets of a socket take to a node: a WebSocket, or requests over HTTP. */
+/** The connections that carry the packets of a socket to a node: a WebSocket, or requests over HTTP. */
 import { type PacketHead, POLL_WAIT_MS, SOCKET_SUBPROTOCOL } from '../wire/socket-stream.js';
 import type { Platform, PlatformSocket } from './platform.js';
 
@@ -19,7 +19,7 @@ export interface LinkPorts {
   onBreak(code?: number, reason?: string): void;
 }
 
-/** It sends its first packet by itself. */
+/** A link sends its first packet by itself, once it is connected. */
 export interface Link {
   /** Whether it takes another packet now. If not, it does after the next `onPacket`. */
   isReady(): boolean;

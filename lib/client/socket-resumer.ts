@@ -1,4 +1,4 @@
-/** The client's end of a resumable socket. It finds a way to a node, notices when that breaks, and continues on another. */
+/** The client's end of a resumable socket. It finds a route to a node, notices when that breaks, and continues on another. */
 import {
   decodePacket,
   encodePacket,
@@ -35,7 +35,7 @@ interface ResumerPorts {
 const HEARTBEAT_MS = 10_000;
 /** The time for a link to reach a node. It grows with each round, because the network may only be slow. */
 const CONNECT_MS = 3_000;
-/** How often every way is tried before a socket that was never open fails. */
+/** How often every route is tried before a socket that was never open fails. */
 const OPEN_ROUNDS = 3;
 const ROUND_PAUSE_MS_MAX = 2_000;
 
@@ -46,8 +46,8 @@ export class SocketResumer {
   readonly #stream = new StreamEnd();
   readonly #heartbeat = setInterval(() => this.#beat(), HEARTBEAT_MS);
   readonly #stopWatching: () => void;
-  /** The ways that this round has not tried yet. */
-  #ways: [url: string, open: typeof overHttp][] = [];
+  /** The addresses and transports that this round has not tried yet. */
+  #routes: [url: string, open: typeof overHttp][] = [];
   #round = 0;
   #link: Link | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -56,7 +56,7 @@ export class SocketResumer {
   /** From the node's first packet. */
   #key: string | undefined;
   #node: string | undefined;
-  /** It goes into the next packet. */
+  /** The token for the next packet. */
   #token: string | undefined;
   #isRenewing = false;
   /** When the last working link broke; undefined while one works. */
@@ -64,9 +64,10 @@ export class SocketResumer {
   #isAnswered = true;
   #owesPacket = false;
   #announcedLimit = 0;
-  /** What follows the last byte, whether this link has carried it, and the heartbeats since a closing socket last got on. */
+  /** What follows the last byte, and whether this link has carried it. */
   #ending: 'end' | 'close' | undefined;
   #hasSentEnding = false;
+  /** Heartbeats since the node last acknowledged bytes of a closing socket. */
   #stuckBeats = 0;
   #isFlushDue = false;
   #isClosed = false;
@@ -146,16 +147,16 @@ export class SocketResumer {
   #connect(): void {
     if (this.#isClosed) return;
     const { platform, options, urls, client, clientAgeMs } = this.#host;
-    if (this.#ways.length === 0) {
+    if (this.#routes.length === 0) {
       const names = options.transports ?? platform.transports;
       const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
       // a random start spreads the sockets over the nodes, and the client itself may have found a further node
       const start = Math.floor(Math.random() * urls.length);
       const known = new Set([this.#url, ...urls.slice(start), ...urls, (client.state as { url?: string }).url]);
-      this.#ways = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));
+      this.#routes = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));
       this.#round++;
     }
-    const [base, open] = this.#ways.shift()!;
+    const [base, open] = this.#routes.shift()!;
     const url = base.replace(/\/+$/, '');
     const path = `/v1/socket/${encodeURIComponent(this.#name)}`;
     const user = options.user && !this.#token ? `&user=${encodeURIComponent(options.user)}` : '';
@@ -193,7 +194,7 @@ export class SocketResumer {
       this.#brokenAt = undefined;
       this.#hasSentEnding = this.#isRenewing = false;
       this.#url = base;
-      this.#ways = [];
+      this.#routes = [];
       this.#round = 0;
     }
     this.#isAnswered = true;
@@ -225,7 +226,7 @@ export class SocketResumer {
     clearTimeout(this.#timer);
     this.#link?.close();
     this.#link = undefined;
-    const isRoundOver = this.#ways.length === 0;
+    const isRoundOver = this.#routes.length === 0;
     this.#brokenAt ??= Date.now();
     if (!this.#key) {
       // another node may accept what this one cannot at the moment

@@ -41,7 +41,7 @@ export class SocketSession {
   /** Bytes that wait in `readable`, and a promise that resolves once all of them are read. */
   #unreadBytes = 0;
   #allRead: Promise<unknown> = Promise.resolve();
-  /** What was sent after a Blob waits until that is read. */
+  /** Data that was sent after a Blob waits here until the Blob has been read. */
   readonly #queue: (Blob | Uint8Array)[] = [];
   #ownClose: [code: number, reason: string] | undefined;
   #hasEndedWriting = false;
@@ -58,7 +58,7 @@ export class SocketSession {
       onData: (data) => this.#onData(data),
       onRoom: () => this.#onRoom?.(),
       onClose: (code, reason) => this.#onClose(code, reason),
-      unreadBytes: () => (this.#isRead ? this.#unreadBytes : 0),
+      unreadBytes: () => (this.#usesReadable ? this.#unreadBytes : 0),
     });
     Object.defineProperty(socket, 'bufferedAmount', {
       get: () =>
@@ -73,7 +73,7 @@ export class SocketSession {
   }
 
   /** Without a listener the bytes wait in `readable`, so that none are lost before the application begins to read it. */
-  get #isRead(): boolean {
+  get #usesReadable(): boolean {
     const { socket, incoming, listened } = this.#shell;
     if (socket.readyState !== OPEN || incoming.readable === undefined) return false;
     return incoming.readable.locked || !(socket.onmessage || listened.has('message'));
@@ -103,7 +103,7 @@ export class SocketSession {
     const { socket, listened } = this.#shell;
     if (socket.readyState !== OPEN) return;
     // the application may keep or transfer the bytes, so each reader gets a copy
-    if (this.#isRead) {
+    if (this.#usesReadable) {
       this.#unreadBytes += data.length;
       const onRead = (): void => {
         this.#unreadBytes -= data.length;

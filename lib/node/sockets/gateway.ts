@@ -1,5 +1,5 @@
 /**
- * `/v1/socket/NAME`: opens byte streams to the addresses in the option `sockets`, and leads a client that resumes one to the node
+ * `/v1/socket/NAME`: opens byte streams to the addresses in the option `sockets`, and forwards a client that resumes one to the node
  * that holds it. This folder is only loaded if that option is set.
  */
 import { once } from 'node:events';
@@ -179,7 +179,7 @@ export class SocketGateway {
       const rights = await SocketRights.obtain(name, credentials, request, context);
       allowance.admit(rights.access, 'connection');
       service = await this.#connect(name, address);
-      // both may have changed meanwhile
+      // the node's state and the client's rights may have changed meanwhile
       this.#checkServing();
       rights.check();
       return { service, rights, allowance, context, tunnels: this.#tunnels };

@@ -17,9 +17,9 @@ const KEEP_MS = RESUME_MS + 10_000;
 /** A client has one poll and one other request, and may have abandoned earlier ones. */
 const WAITING_REQUESTS_MAX = 8;
 
-/** The way to the client at the moment: a WebSocket, or a poll. */
+/** The current connection to the client: a WebSocket, or a poll. */
 export interface PacketCarrier {
-  /** A poll carries one packet, and is not used up for a mere acknowledgement. */
+  /** A poll carries one packet, so it is not spent on an acknowledgement alone. */
   readonly isPoll: boolean;
   send(packet: Uint8Array): void;
   /** The tunnel sends no more on it. */
@@ -39,13 +39,13 @@ export function closingPacket(close: SocketClose, received = 0): Uint8Array {
 }
 
 export class ResumableTunnel extends Tunnel {
-  /** Knowing it is the right to resume the socket. */
+  /** Any client that knows the key may resume the socket. */
   readonly key = randomBytes(18).toString('base64url');
   readonly #timer: NodeJS.Timeout;
   #stream = new StreamEnd();
   #state: State = { at: 'open' };
   #carrier: PacketCarrier | null = null;
-  /** What the client is known to have: the `limit` of the last packet, and the key. */
+  /** The `limit` of the last packet. */
   #announcedLimit = 0;
   #clientHasKey = false;
   #owesAnswer = false;
@@ -178,7 +178,7 @@ export class ResumableTunnel extends Tunnel {
   }
 
   #flush(): void {
-    while (this.#carrier !== null && this.#hasNews(this.#carrier)) {
+    while (this.#carrier !== null && this.#hasPacketFor(this.#carrier)) {
       const carrier = this.#carrier;
       this.#owesAnswer = false;
       carrier.send(this.nextPacket());
@@ -189,7 +189,7 @@ export class ResumableTunnel extends Tunnel {
     }
   }
 
-  #hasNews({ isPoll }: PacketCarrier): boolean {
+  #hasPacketFor({ isPoll }: PacketCarrier): boolean {
     const { at } = this.#state;
     if (at === 'closed' || this.#owesAnswer || this.#stream.sendable > 0) return true;
     // an earlier poll with the close may have been lost
