@@ -4,7 +4,6 @@
  * Each run of a source has a term, one above the highest so far, and writes its checkpoints under a key of that term. So a node
  * that wakes from a pause cannot overwrite the checkpoint of the node that has replaced it.
  */
-
 import { SOURCE_PREFIX } from '../../core/session/grants.js';
 import type { AppendResult } from '../../core/types.js';
 import type { Data } from '../../wire/client.js';
@@ -38,7 +37,7 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** With a notice, these two fit into the 64 KiB of a message. */
+/** A checkpoint is stored as one message, so its messages, position and notice must fit into 64 KiB together. */
 export const MESSAGES_BYTES_MAX = 44 * 1024;
 const POSITION_BYTES_MAX = 16 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;

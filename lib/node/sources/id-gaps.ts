@@ -1,6 +1,6 @@
-/** How far a table has been read whose rows may commit in another order than that of their ids. */
+/** Tracks which ids of a table have been read, since rows may commit out of the order of their ids. */
 
-/** The ids from one to the other, both included. They are texts because they have 64 bits. */
+/** The ids from one to the other, both included. They are strings because they have 64 bits. */
 export type IdGap = readonly [from: string, to: string];
 
 /** All rows up to the id `last` were read, except those in `gaps`, which are in rising order. */

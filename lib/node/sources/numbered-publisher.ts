@@ -14,7 +14,7 @@ const NAME_LIFETIME_MS = 5 * 60_000;
 const NAME_BYTES = 9;
 const CHANNELS_PER_NAME_MAX = 100_000;
 /** If an owner has waited this long for a message that was acknowledged before, the cluster has lost that message. */
-const ORDER_PATIENCE_MS = 30_000;
+const ORDER_TIMEOUT_MS = 30_000;
 const FIRST_RETRY_DELAY_MS = 20;
 const RETRY_DELAY_MAX_MS = 1_000;
 
@@ -67,25 +67,25 @@ export class NumberedPublisher {
       this.#signal.throwIfAborted();
       const results = await this.#send(publisher, unanswered, firstTriedAt);
       const toRetry: NumberedMessage[] = [];
-      /** A message goes where the failed one before it in its channel has gone. */
-      const followers = new Map<string, SourceMessage[]>();
-      const isOverdue = this.#context.now() - firstTriedAt > ORDER_PATIENCE_MS;
+      /** By channel: `toRetry` or `toRenumber`. All later messages follow the first that has failed, to keep their order. */
+      const listOf = new Map<string, SourceMessage[]>();
+      const isOverdue = this.#context.now() - firstTriedAt > ORDER_TIMEOUT_MS;
       for (const [i, result] of results.entries()) {
         if (result.ok) continue;
         const message = unanswered[i]!;
         const { channel } = message;
         const { code } = result;
-        if (!followers.has(channel)) {
+        if (!listOf.has(channel)) {
           if (code === 'publisher-unknown' || (code === 'order' && (isOverdue || withHole.has(channel))))
-            followers.set(channel, toRenumber);
-          else if (ERRORS[code]?.retry) followers.set(channel, toRetry);
+            listOf.set(channel, toRenumber);
+          else if (ERRORS[code]?.retry) listOf.set(channel, toRetry);
           else withHole.add(channel);
           // `deleted`: it was stored by an earlier attempt, and the app has deleted it since
-          if (!followers.has(channel) && code !== 'deleted') this.#listener.onRefused(message, result.message);
-          if (toRetry.length === 0 && followers.get(channel) === toRetry && waitMs === RETRY_DELAY_MAX_MS)
+          if (!listOf.has(channel) && code !== 'deleted') this.#listener.onRefused(message, result.message);
+          if (toRetry.length === 0 && listOf.get(channel) === toRetry && waitMs === RETRY_DELAY_MAX_MS)
             this.#listener.onWaiting(result.message);
         }
-        followers.get(channel)?.push(message);
+        listOf.get(channel)?.push(message);
       }
       unanswered = toRetry;
       if (toRetry.length > 0) await delay(waitMs, undefined, { signal: this.#signal });

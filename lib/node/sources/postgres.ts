@@ -1,7 +1,7 @@
 /**
  * Reads a PostgreSQL outbox: a table with a serial `id` and a column `data`. It needs no trigger, extra column or replication slot.
  *
- * Ids commit out of order, so the position has the ids that were missing when later ones were read, and each poll looks for them
+ * Ids commit out of order, so the position lists the ids that were missing when later ones were read, and each poll looks for them
  * again. A transaction that takes an id holds a lock on the sequence until it ends. So once all that held such a lock have ended,
  * the ids that were missing before, and still are, will never come. An open transaction holds up no other rows.
  */
@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { Client } from 'pg';
 import type { SourceBatch, SourceEntry } from '../../config/source.js';
 import { ANSWER_TIMEOUT_MS, loadLibrary } from './client-library.js';
-import { type IdGap, type ReadIds, withId } from './id-gaps.js';
+import { type ReadIds, withId } from './id-gaps.js';
 import { fieldsIn } from './message.js';
 import { describeTable, type OutboxRow, OutboxTable } from './postgres-table.js';
 import type { Source } from './read-ahead.js';
@@ -18,7 +18,7 @@ interface OutboxPosition extends ReadIds {
   readonly table: string;
   /** The file of the sequence, which changes when the sequence is restarted, and when the database is copied. */
   readonly file: string;
-  /** A digest of the row `last`, which tells a copy of the database from a table that has begun again. */
+  /** A digest of the row `last`, which distinguishes a copy of the database from a table whose ids were reset. */
   readonly digest: string;
 }
 
@@ -80,7 +80,7 @@ class OutboxReader {
     const before = this.#position;
     const finalUpTo = await this.#advanceSweep();
     const { rows, file, newestId } = await this.#table.read(before, PAGE_ROWS);
-    if (await this.#hasBegunAgain(file)) {
+    if (await this.#wasReset(file)) {
       this.#position = this.#beginning(file);
       this.#sweep = null;
       const lost = `the ids of ${this.#table.name} have begun again, so it is read from its first row; rows that were not read before are gone`;
@@ -135,13 +135,13 @@ class OutboxReader {
     if (closed.length === 0) return undefined;
     this.#position = { ...this.#position, gaps: gaps.slice(closed.length) };
     // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
-    const [from, to]: IdGap = closed[0]!;
+    const [from, to] = closed[0]!;
     if (from === '1' || (await this.#table.hasRowBefore(from))) return undefined;
     return `the ids ${from} to ${to} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
   }
 
   /** After TRUNCATE … RESTART IDENTITY, a new table of the same name, or a return to a backup. */
-  async #hasBegunAgain(file: string): Promise<boolean> {
+  async #wasReset(file: string): Promise<boolean> {
     const { last, digest, file: formerFile } = this.#position;
     if (last === '0') return false;
     if (file !== formerFile && (await this.#table.digestOf(last)) !== digest) return true;

@@ -25,7 +25,7 @@ export type Item = {
 
 /** Reading pauses while this much waits to be published. */
 const AHEAD_BYTES_MAX = 4 * MESSAGES_BYTES_MAX;
-/** What an item without a message counts as. */
+/** The size at which an item without a message is counted. */
 const ITEM_BYTES = 64;
 const FIRST_RETRY_DELAY_MS = 100;
 const RETRY_DELAY_MAX_MS = 2_000;
@@ -88,10 +88,10 @@ export class ReadAhead {
     }
   }
 
-  /** Takes as many items as fit into a checkpoint, but at least one. Returns none if none comes within `patienceMs`. */
-  async take(patienceMs: number): Promise<Item[]> {
+  /** Takes as many items as fit into a checkpoint, but at least one. Returns none if none comes within `timeoutMs`. */
+  async take(timeoutMs: number): Promise<Item[]> {
     if (this.#items.length === 0) {
-      const timer = setTimeout(() => this.#changes.emit('added'), patienceMs);
+      const timer = setTimeout(() => this.#changes.emit('added'), timeoutMs);
       await once(this.#changes, 'added', { signal: this.#signal }).finally(() => clearTimeout(timer));
     }
     let count = 0;

@@ -12,7 +12,7 @@ export function describeFailure(error: unknown, url: string): string {
   return text.replace(/\p{Cc}+/gu, ' ').slice(0, LENGTH_MAX);
 }
 
-/** Clients wrap the error that says most, such as ECONNREFUSED, in others. */
+/** Clients wrap the most useful error, such as ECONNREFUSED, in others. */
 function messagesOf(error: unknown): string[] {
   const messages = new Set<string>();
   for (let cause = error, depth = 0; cause !== undefined && depth < CAUSES_MAX; depth++) {
@@ -22,7 +22,7 @@ function messagesOf(error: unknown): string[] {
   return [...messages].filter((message) => message !== '');
 }
 
-/** As written and as meant. PostgreSQL also takes passwords in the query. */
+/** Returns them both percent-encoded and decoded. PostgreSQL also takes passwords in the query. */
 function passwordsIn(url: string): string[] {
   if (url === '') return [];
   const { password, searchParams } = new URL(url);

@@ -10,7 +10,7 @@ interface StreamPosition {
   readonly stream: string;
   /** The id of the last entry that was read. */
   readonly id: string;
-  /** How many entries had been added up to that one; null until that can be told. */
+  /** How many entries had been added up to that one; null while that is not known. */
   readonly count: number | null;
   /** How often the stream's ids have begun again. It keeps the ids of the messages apart. */
   readonly epoch: number;
@@ -32,6 +32,7 @@ const BEFORE_ALL = '0-0';
 /** Ids from here on are times, as Redis chooses them, and so keep rising in a new stream. Lower ones are an app's counter. */
 const FIRST_TIME_ID = '1000000000000-0';
 const NO_STREAM: StreamInfo = { added: 0, length: 0, firstId: undefined, lastId: BEFORE_ALL };
+const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
 
 export async function streamReader(url: string, stream: string): Promise<Source['read']> {
   const { createClient } = await loadLibrary('Redis', 'redis@6', () => import('redis'));
@@ -110,8 +111,6 @@ function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEn
     ...(page.length === 0 && count !== from.count && { position: { ...from, count } }),
   };
 }
-
-const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
 
 /** How many entries were added before those that the stream has after the position. */
 function countBefore(
