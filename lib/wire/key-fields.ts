@@ -1,4 +1,4 @@
-/** The fields of a publish that set a key or edit a message, and the one check of them that every door calls. */
+/** The fields of a publish that set a key or edit a message, and the check of them that all transports share. */
 import { HalodError } from './errors.js';
 import type { MessageKind } from './message-kind.js';
 import { checkId, checkKey } from './names.js';
@@ -8,7 +8,7 @@ export interface KeyFields {
   readonly key?: string;
   /** The key is removed when its sender no longer reads the channel. */
   readonly while?: 'connected';
-  /** Fails with `exists` if the key has a value. A split network has two owners, and each may accept one, so this is no lock. */
+  /** Fails with `exists` if the key has a value. A split network has two owners, and each may accept one, so this is not a lock. */
   readonly ifAbsent?: boolean;
   /** The id of a message of the same sender, which this one edits. */
   readonly replaces?: string;

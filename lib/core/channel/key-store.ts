@@ -34,7 +34,8 @@ export class KeyStore {
   readonly #reader = new EntryReader();
   #lastNumber = 0;
   #bytes = 0;
-  #promisedBytes = 0;
+  /** Memory that the keys take once all their values are kept. */
+  #reservedBytes = 0;
   #count = 0;
   #wasUsed = false;
 
@@ -79,7 +80,7 @@ export class KeyStore {
   }
 
   hasRoomFor(bytes: number): boolean {
-    return this.#promisedBytes + bytes <= this.#options.historyBytesPerNode * MEMORY_SHARE;
+    return this.#reservedBytes + bytes <= this.#options.historyBytesPerNode * MEMORY_SHARE;
   }
 
   // what happens to the entries of channels
@@ -107,7 +108,7 @@ export class KeyStore {
     if (key !== undefined) this.#keep(key, entry);
   }
 
-  /** An entry that another node has kept, or that is older than all that its channel holds. Returns whether it is news. */
+  /** An entry that another node has kept, or that is older than all in its channel. Returns whether it became the key's value. */
   onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
     const key = entry.tagged?.key;
     if (key === undefined) return false;
@@ -213,11 +214,11 @@ export class KeyStore {
     if (ofSlot.size === 0) this.#slots.delete(keys.slot);
   }
 
-  /** Keeps the sums over all channels right. */
+  /** Runs the change, and updates the totals over all channels. */
   #change<T>(keys: Keys, change: () => T): T {
     const { bytes, count } = keys;
     const result = change();
-    this.#promisedBytes += keys.bytes - bytes;
+    this.#reservedBytes += keys.bytes - bytes;
     this.#count += keys.count - count;
     if (keys.bound.size > 0) this.#withBound.add(keys);
     else this.#withBound.delete(keys);

@@ -1,6 +1,6 @@
 /**
- * What keys need from time to time: the owner removes those whose user has gone, and writes those again that readers may have
- * wrong. Every node forgets old removals, and gives up the slots that others hold now.
+ * Periodic work on keys. The owner removes those whose user has gone, and publishes a value again if readers may disagree on
+ * it. Every node forgets old removals, and gives up the slots that others hold now.
  */
 
 import type { NewMessage } from '../../wire/entry.js';
@@ -14,7 +14,7 @@ import type { Owner } from './owner.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
 
-/** A value this young is not removed for its user, because the owner may not have heard yet that the user has come. */
+/** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
 const BOUND_GRACE_MS = 1_000;
 /** A dispute is settled when the entries that came with its cause have surely arrived too. */
 const DISPUTE_WAIT_MS = 1_000;
@@ -36,7 +36,7 @@ export class KeyUpkeep {
   readonly #ports: UpkeepPorts;
   readonly #run: (budget: number) => void;
   /** Slots with keys of which this node is not a holder, and since when. */
-  readonly #surplus = new Map<Slot, number>();
+  readonly #formerSlots = new Map<Slot, number>();
   #forgetAt = 0;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
@@ -107,13 +107,13 @@ export class KeyUpkeep {
     return this.#ports.timeAt(this.#now) - stamp / STAMPS_PER_MS;
   }
 
-  /** Many removals are forgotten early, but only when all nodes have them, and former holders have given up their values. */
+  /** Surplus removals are forgotten early, once all nodes have them and former holders have given up their values. */
   *#forgetRemovals(keys: Keys): Generator<number, void> {
     const { removedKeyTtlMs, formerHolderMs } = this.#store.options;
     yield CHECK_COST;
     for (const removal of keys.removed) {
-      const isSurplus = keys.removed.size > Math.max(keys.limit, REMOVALS_MIN) && this.#isCalmFor(2 * formerHolderMs);
-      if (this.#ageOf(removal) < (isSurplus ? 2 * formerHolderMs : removedKeyTtlMs)) return;
+      const isEarly = keys.removed.size > Math.max(keys.limit, REMOVALS_MIN) && this.#isStableFor(2 * formerHolderMs);
+      if (this.#ageOf(removal) < (isEarly ? 2 * formerHolderMs : removedKeyTtlMs)) return;
       if (keys.kept.get(removal.key)?.version !== removal.version) return;
       this.#store.keys.forget(keys, removal);
       yield CHECK_COST;
@@ -121,7 +121,7 @@ export class KeyUpkeep {
   }
 
   /** Every member is alive and linked, and neither the table nor a link has changed for this long. */
-  #isCalmFor(ms: number): boolean {
+  #isStableFor(ms: number): boolean {
     return this.#now - this.#copies.changedAt >= ms && this.#copies.knowsEveryPublisher(this.#now);
   }
 
@@ -136,14 +136,14 @@ export class KeyUpkeep {
       [...this.#copies.peers].filter((peer) => !holders.includes(peer.id) && !targets.includes(peer)),
     );
     for (const log of slot.logs) log.removePeers(others);
-    const since = this.#surplus.get(number) ?? this.#now;
-    if (holders.includes(self.id)) this.#surplus.delete(number);
-    else this.#surplus.set(number, since);
+    const since = this.#formerSlots.get(number) ?? this.#now;
+    if (holders.includes(self.id)) this.#formerSlots.delete(number);
+    else this.#formerSlots.set(number, since);
     const { formerHolderMs } = this.#store.options;
-    if (holders.includes(self.id) || this.#now - since < formerHolderMs || !this.#isCalmFor(0)) return CHECK_COST;
+    if (holders.includes(self.id) || this.#now - since < formerHolderMs || !this.#isStableFor(0)) return CHECK_COST;
     const logs = slot.logs.filter(({ writer }) => writer !== null);
     if (targets.length === 0 || logs.some((log) => log.progressOf(targets[0]!).match < log.end)) return CHECK_COST;
-    this.#surplus.delete(number);
+    this.#formerSlots.delete(number);
     return this.#store.giveUp(slot, this.#now);
   }
 }
