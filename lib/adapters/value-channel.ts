@@ -270,7 +270,7 @@ export function hasHalfPair(text: string): boolean {
 
 const packrWithoutToJson = new Packr({ useToJSON: false });
 
-/** `pack` calls a value's `toJSON`, and throws if a client has sent one that is no function. Then that is packed as data. */
+/** `pack` calls a value's `toJSON`, and throws if a client has sent one that is not a function. Then that is packed as data. */
 export function encode(value: unknown): Uint8Array {
   try {
     return pack(value);

@@ -256,7 +256,7 @@ class WorkerGroup {
     }, RESTART_DELAY_MS);
   }
 
-  /** When one worker leaves, the whole group does. If another one is asked too, that is no second request. */
+  /** When one worker leaves, the whole group does. If another one is asked too, that does not count as a second request. */
   #leave(): void {
     if (this.#stopRequests === 0) this.#stop();
   }

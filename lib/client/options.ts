@@ -67,7 +67,7 @@ export interface PublishOptions {
    */
   readonly end?: boolean | 'error' | undefined;
   /**
-   * The data becomes the value of this key in the channel's state, and `null` removes the key. With `keep: false` it is no state,
+   * The data becomes the value of this key in the channel's state, and `null` removes the key. With `keep: false` it is not stored,
    * but a slow reader only gets the newest message of each key.
    */
   readonly key?: string | undefined;

@@ -226,7 +226,7 @@ export class Node extends AppCalls {
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
     const state = (this.#core as Core | undefined)?.state;
     if (drain && (state === 'serving' || state === 'draining') && this.#hasPeers()) return this.drain();
-    // a lone node has nobody to hand over to, and only answers the publishes that have arrived
+    // a lone node has no peer to hand over to, and only answers the publishes that have arrived
     if (drain && state === 'serving') await this.#listeners.finishRequests();
     return this.#stop();
   }

@@ -55,7 +55,7 @@ function toEachChannel({ channels, ...message }: Fields): PublishCall {
   checkMessageCount(channels.length);
   const item = tryItem({ ...message, channel: '' }, jsonDataOf, ITEM_FIELDS);
   if (item.error !== undefined) throw item.error;
-  // the core checks the names, and refuses what is no string
+  // the core checks the names, and refuses any that is not a string
   const items = channels.map((channel) => ({ ...item, channel: channel as string }));
   return { single: false, items, repeatedBytes: item.data.length * Math.max(0, items.length - 1) };
 }

@@ -1,6 +1,6 @@
 /**
  * The pure core of the client. Its inputs are events of connections, calls of the application, and the time; its outputs
- * are calls to ports. It guarantees that the application gets each message once and in the channel's order, or is told of a gap.
+ * are calls to ports. It guarantees that the application gets each message once and in the channel's order, or a gap.
  */
 import type { After, ServerMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';

@@ -3,7 +3,7 @@ import type { SourceStatus } from '../../node/sources/status.js';
 import { apiHeaders } from './key.js';
 import { fact, textElement } from './text.js';
 
-/** Returns what it shows. */
+/** Returns the sources that it shows. */
 export async function showSources(): Promise<readonly SourceStatus[]> {
   const sources = await readSources().catch(() => []);
   document.getElementById('sources-panel')!.hidden = sources.length === 0;

@@ -52,7 +52,7 @@ export class ObservedChannel implements RosterReader {
     }
     const present = this.#members.get(lastSeen.user);
     const member = present ?? lastSeen;
-    // all clients of a user read the channel `@user`, so whoever joins it has connected
+    // all clients of a user read the channel `@user`, so a join there means that the user has connected
     if (channel !== `@${member.user}`) return { type: present ? 'join' : 'leave', channel, ...member };
     const { user, info } = member;
     return { type: present ? 'connect' : 'disconnect', user, ...(info === undefined ? {} : { info }) };

@@ -1,7 +1,7 @@
 /**
  * Finds the messages to a user's own channel that none of the user's connections took. The owner that commits such a message
  * waits for a receipt from the node that sends it to the user. Receipts are ephemeral messages, so a lost one only causes a
- * report too many.
+ * needless report.
  */
 import type { CommitWatcher } from '../../core/channel/ports.js';
 import type { WireMessage } from '../../wire/client.js';
@@ -19,7 +19,7 @@ interface Awaited {
 }
 
 const RECEIPTS_CHANNEL = '#unreached';
-/** So many of the longest receipts fit into the data of one message. */
+/** This many receipts of the greatest length fit into the data of one message. */
 const RECEIPTS_PER_MESSAGE = 40;
 const TICK_MS = 200;
 /** If the JSON of the awaited messages is longer than this, the oldest are reported early. */
@@ -65,7 +65,7 @@ export class Unreached implements CommitWatcher {
 
   onCommitted(entry: Entry): void {
     if (entry.kind === 'deletion') return this.#onDeletion(entry.channel, idToDelete(entry));
-    if (!isNews(entry) || this.#awaited.has(nameOf(entry))) return;
+    if (!isReportable(entry) || this.#awaited.has(nameOf(entry))) return;
     const json = entryJson(entry);
     // bytes are copied, because they are a view of the node's history
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
@@ -77,7 +77,7 @@ export class Unreached implements CommitWatcher {
 
   /** Call it for each entry that a connection of this user takes. */
   onTaken(user: string, entry: Entry): void {
-    if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isNews(entry)) return;
+    if (!this.watches(entry.channel) || entry.channel !== `@${user}` || !isReportable(entry)) return;
     if (this.#delete(nameOf(entry))) return;
     const { core } = this.#context();
     const owner = core.placement.table.ownerOf(core.placement.slotOf(entry.channel));
@@ -132,8 +132,8 @@ export class Unreached implements CommitWatcher {
   }
 }
 
-/** Edits, deletions and removals of keys are nothing to notify a user of. */
-function isNews({ kind, replaces, key, data }: Entry): boolean {
+/** Edits, deletions and removals of keys are not worth a notification. */
+function isReportable({ kind, replaces, key, data }: Entry): boolean {
   return kind === undefined && replaces === undefined && (key === undefined || data !== 'null');
 }
 

@@ -35,7 +35,7 @@ interface Sender {
   readonly grants: Grants;
 }
 
-/** The app could not be asked, which is no refusal. */
+/** The app did not answer. Unlike a refusal, this makes the client try again. */
 class NoAnswer extends HalodError {}
 
 export class PublishHook {

@@ -81,7 +81,7 @@ export class LinkWarnings {
     if (why === 'rejected' || why === 'incompatible') return this.#awaitAcceptance(seed, end, isRepeated);
     if (why === 'self' || (why === 'refused' && seed === this.#self.url)) return;
     const { state, membership } = this.#ports.core();
-    // A seed that has stopped is no news unless it has crashed. One that stays silent may run a cluster of its own.
+    // A seed that has stopped is only reported if it has crashed. One that stays silent may run a cluster of its own.
     const isNews = why === 'timeout' ? isRepeated : membership.members().some((member) => member.state === 'failed');
     if (state === 'joining' || !this.#hasHadLink || isNews) this.#warn(`${seed}: ${describe(end)}`);
   }
