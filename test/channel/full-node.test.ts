@@ -18,7 +18,7 @@ function withEvictedChannel() {
   return { cluster, node: cluster.nodes[0]!, position: position! };
 }
 
-test('an evicted channel has a gap however it is read, also when it goes on', (t) => {
+test('an evicted channel has a gap however it is read, also after new messages', (t) => {
   const { cluster, node, position } = withEvictedChannel();
   t.is(node.core.channels.store.channel('answer'), undefined);
   for (const state of ['forgotten', 'goes on']) {
@@ -57,7 +57,7 @@ test('the gap outlives the node: on one that joined later, and after a backup', 
   }
 });
 
-test('new and whole channels on a full node have no gap', (t) => {
+test('on a full node, new channels and those that lost nothing have no gap', (t) => {
   const { cluster, node } = withEvictedChannel();
   publishMany(cluster, 1, () => 'new');
   for (const channel of ['new', 'never-used', 'job:799'])

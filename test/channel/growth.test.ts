@@ -106,7 +106,7 @@ test('a full node evicts in each turn as much as the turn has added', (t) => {
   });
 });
 
-test('a joining node gets its history in steps with rests, and a new owner does not go through it', (t) => {
+test('a joining node gets its history in steps with pauses, and a new owner does not scan it', (t) => {
   doesNotGrow(
     t,
     (size) => {

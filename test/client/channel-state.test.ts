@@ -111,7 +111,7 @@ test('of two edits of a message, the older one is ignored if it arrives last', a
   t.deepEqual(seen, ['ann 3', 'bob 1']);
 });
 
-test('the state is requested again after a passing error, and an older node ends the subscription', async (t) => {
+test('the state is requested again after a temporary error, and an older node ends the subscription', async (t) => {
   const { room, requests } = await subscribe();
   const failed = new Promise<Error>((resolve) => room.on('error', resolve));
   requests.shift()!.answer(Promise.reject(new HalodError('timeout')));

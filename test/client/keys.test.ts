@@ -115,7 +115,7 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
   });
 }
 
-test('the state is whole if it takes several pages, has outlived the history, and changes meanwhile', async (t) => {
+test('the state is complete even if it takes several pages, has outlived the history, and changes meanwhile', async (t) => {
   const { node, join } = await start(t, {}, { history: 10 });
   const app = publisher(node.url);
   t.teardown(() => app.close());

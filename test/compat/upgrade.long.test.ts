@@ -21,7 +21,7 @@ type Library = typeof currentLibrary;
 const NAMES = ['n1', 'n2', 'n3'];
 const ROOMS = rooms(12);
 const MESSAGES_PER_SECOND = 200;
-/** So many messages are acknowledged with each mix of releases. */
+/** This many messages are acknowledged with each mix of releases. */
 const ACKED_MIN = 400;
 /** History keeps all messages, because the check counts every gap as a failure. */
 const OPTIONS = ['--preset', 'local', '--history', '100000', '--history-bytes', '64MiB'];

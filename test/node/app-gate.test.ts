@@ -324,7 +324,7 @@ test('a client is refused if an async middleware fails', async (t) => {
   t.is((await call(node, '/v1/user')).status, 401);
 });
 
-test('an app that returns a name instead of `{ user }`, or passes itself as the server, is told so', async (t) => {
+test('an app that returns a name instead of `{ user }`, or passes itself as the server, gets an error that explains the mistake', async (t) => {
   const { node, port } = await start(t, { authenticate: (() => 'alice') as unknown as Authenticate });
   const warning = once(node, 'warning');
   await fetch(`http://127.0.0.1:${port}/halod/v1/user`);

@@ -153,7 +153,7 @@ for (const [what, own, theirs, warning] of [
   ['with another --copies', { copies: 2 }, { copies: 3 }, /differs: --copies is 2 here and 3 there/],
   ['with another --acks', { acks: 1 }, { acks: 2 }, /differs: --acks is 1 here and 2 there/],
 ] as const) {
-  test(`a node ${what} is refused and told why, and the cluster keeps working`, async (t) => {
+  test(`a node ${what} is refused with the reason, and the cluster keeps working`, async (t) => {
     const member = await startNode(t, theirs);
     const { warnings } = startWithoutWaiting(t, { seeds: [member.url], ...own });
     await until(() => warnings.some((text) => warning.test(text)), String(warning));

@@ -38,7 +38,7 @@ test('a reader that comes back gets the message and then its edit', async (t) =>
   t.deepEqual((await call(node, '/v1/poll?channel=room&after=start')).body.messages.map(dataOf), [1, 2]);
 });
 
-test('only its sender edits a message, and only while it is there', async (t) => {
+test('only its sender can edit a message, and only while the history has it', async (t) => {
   const node = await startNode(t);
   const { id } = await node.publish('room', 'mine', { as: 'ann' });
   const keyed = await node.publish('room', 1, { key: 'a', as: 'ann' });

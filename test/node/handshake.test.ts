@@ -139,7 +139,7 @@ for (const [name, value] of [
   ['acks', 1],
   ['table', 2],
 ] as const) {
-  test(`a node with a different ${name} is refused and told why`, async (t) => {
+  test(`a node with a different ${name} is refused with the reason`, async (t) => {
     const dialer = new Handshake('dialer', await makeNode({ settings: { ...SETTINGS, [name]: value } }));
     const listener = new Handshake('listener', await makeNode());
     const introduction = bytesOf(dialer.receive(listener.hello));

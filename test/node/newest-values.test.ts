@@ -32,7 +32,7 @@ test('a slow WebSocket gets the newest of each key, at the position that it has 
   t.is(socket.of('message').at(-1)!.position, position);
 });
 
-test('so do a stream and a long-poll', async (t) => {
+test('a slow stream and a long-poll get the newest of each key', async (t) => {
   const node = await startNode(t);
   const stream = await TestStream.open(t, `${node.url}/v1/subscribe?channel=room`, { accept: 'text/event-stream' });
   const polled = call(node, '/v1/poll?channel=room&wait=20');

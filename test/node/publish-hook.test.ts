@@ -92,7 +92,7 @@ test('a schema checks and converts data, but not the removal of a key, and the h
   await t.throwsAsync(createNode({ channels: { room: { schema: {} as never } } }), { message: /Standard Schema/ });
 });
 
-test('--publish-url asks a server, and a failure of that server is no refusal', async (t) => {
+test('--publish-url asks a server, and the client tries again if that server fails', async (t) => {
   const answers: [number, string][] = [
     [200, 'OK'],
     [500, ''],

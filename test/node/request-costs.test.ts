@@ -34,7 +34,7 @@ test('missed messages that come from another node count as bytes of the user', a
   t.regex((await call(node!, '/v1/user?user=alice')).body.error.message, /--user-byte-rate is 1000/);
 });
 
-test('a sender that writes all of a huge body before it reads is told the limit', async (t) => {
+test('a sender that writes all of a huge body before it reads still gets the error with the limit', async (t) => {
   const { url } = await startNode(t);
   const body = Buffer.alloc(20_000_000, ' ');
   const socket = connect(Number(new URL(url).port), '127.0.0.1').pause();

@@ -5,7 +5,7 @@ import { whenServing } from '../../lib/node/events.js';
 import { startNode, until } from './running.js';
 import { startWithoutWaiting, unusedPort } from './starting.js';
 
-test('both warn with the URLs, and a reader that gets nothing is told and then disconnected', async (t) => {
+test('both nodes warn with the URLs, and a reader that gets nothing receives an error and is then disconnected', async (t) => {
   const seed = await startNode(t);
   const start = async () => {
     const [port, advertise] = [await unusedPort(), `http://127.0.0.1:${await unusedPort()}`];

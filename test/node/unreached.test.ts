@@ -37,7 +37,7 @@ test('only messages that no connection of their user took on any node are report
   );
 });
 
-test('--events-url gets them, also those of a node that closes', async (t) => {
+test('--events-url gets unreached messages, also those of a node that closes', async (t) => {
   const reports: Report[] = [];
   const app = createServer(async (request, response) => {
     reports.push(...(((await json(request)) as { unreached?: Report[] }).unreached ?? []));

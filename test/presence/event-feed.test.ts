@@ -1,4 +1,4 @@
-/** What an app that is down, or refuses events, is told later. */
+/** Which events an app receives after it was down, or has refused some. */
 import test from 'ava';
 import type { EventQueue } from '../../lib/core/presence/event-queue.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';

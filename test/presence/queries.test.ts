@@ -66,7 +66,7 @@ function askFirstNode(cluster: TestCluster, results: PresenceResult[]): void {
   cluster.nodes[0]!.core.presence('room', (result) => void (result.ok && results.push(result.value)), cluster.now);
 }
 
-test('all who ask during a query share the next one, which has the readers that they know of', (t) => {
+test('callers who ask during a query share the next one, which includes the readers that joined before they asked', (t) => {
   const cluster = startCluster();
   const results: PresenceResult[] = [];
   askFirstNode(cluster, results);

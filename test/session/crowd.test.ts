@@ -136,7 +136,7 @@ test('nodes get shares of a crowd by their weights', (t) => {
   venue.assertShares(t, [200, 200, 400]);
 });
 
-test('others move in the place of readers that ignore a move', (t) => {
+test('if some readers ignore a move, others are moved instead', (t) => {
   const venue = new Venue(1);
   venue.admit(400, 'hall', { stubborn: 100 });
   venue.cluster.start({ seeds: [0] });
@@ -159,7 +159,7 @@ for (const [who, users] of [
   ['anonymous reader', false],
   ['user', true],
 ] as const) {
-  test(`no ${who} is refused while a node has room, and the next is told the limit`, (t) => {
+  test(`each ${who} is accepted until all nodes are full, and the next is refused with the limit in the reason`, (t) => {
     const venue = new Venue(3, { clientsMax: 50 });
     const readers = Array.from({ length: 150 }, () => venue.admit(1, 'hall', { users })).flat();
     t.deepEqual(venue.counts, [50, 50, 50]);
@@ -170,7 +170,7 @@ for (const [who, users] of [
   });
 }
 
-test('a crowd that is too large for its nodes makes the cluster want more', (t) => {
+test('a crowd that is too large for its nodes makes the cluster ask for another node', (t) => {
   const targets = { ...SCALING_DEFAULTS.targets, clients: 200 };
   const venue = new Venue(3, { clientsMax: 250, scaling: { riseMs: 4_000, fallMs: 60_000, targets } });
   venue.admit(720, 'hall');

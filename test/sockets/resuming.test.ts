@@ -110,7 +110,7 @@ async function openByHand(t: ExecutionContext) {
   return { node, post, exchange, key: (await exchange({})).key! };
 }
 
-test('over HTTP, a repeated packet is dropped, a poll is answered again, and only the key leads to the socket', async (t) => {
+test('over HTTP, a repeated packet is dropped, a poll is answered again, and the socket can only be reached with its key', async (t) => {
   const { exchange, key } = await openByHand(t);
   for (let i = 0; i < 2; i++) t.like(await exchange({ key }, 'hello'), { received: 5, text: '' });
   for (let i = 0; i < 2; i++) t.like(await exchange({ key, wait: true }), { at: 0, text: 'hello' });

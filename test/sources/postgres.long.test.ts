@@ -68,7 +68,7 @@ testWithServers('columns name the channel, and rows that cannot be messages are 
 });
 
 testWithServers(
-  'rows that were deleted before they were read are reported, and a table that begins again is read',
+  'rows that were deleted before they were read are reported, and a table whose ids were reset is read again',
   async (t) => {
     const reading = await Reading.start(t, await queue().create('cleaned'));
     await queue().write('cleaned', orders(1));

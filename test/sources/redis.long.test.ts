@@ -5,7 +5,7 @@ import { orders, Reading, shareQueue, testAsEverySource, testWithServers } from 
 const queue = shareQueue(QUEUES.redis);
 const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
 
-testWithServers('the data is the field data, or else all fields', async (t) => {
+testWithServers('the field `data` becomes the message, and without it all fields do', async (t) => {
   const reading = await Reading.start(t, await queue().create('fields'));
   await queue().send('XADD', 'fields', '*', 'to', '0', 'item', 'tea');
   await queue().send('XADD', 'fields', '*', 'to', '0', 'data', 'no JSON');
@@ -35,19 +35,22 @@ testWithServers('trimming is reported only if it drops entries that were not rea
   t.regex(error!, /dropped 7 unread entries/);
 });
 
-testWithServers('a stream that is deleted and begins again is read, whoever chooses its ids', async (t) => {
-  const reading = await Reading.start(t, await queue().create('again'));
-  const add = (id: string, n: number) => queue().send('XADD', 'again', id, 'data', JSON.stringify({ to: 0, n }));
-  await Promise.all([add('1-1', 1), add('2-1', 2)]);
-  await reading.upTo(2);
-  await Promise.all([queue().send('DEL', 'again'), add('1-1', 3)]);
-  await reading.upTo(3);
-  await add('*', 5);
-  await reading.upTo(5);
-  await Promise.all([queue().send('DEL', 'again'), add('*', 6)]);
-  t.deepEqual(await reading.upTo(6), [1, 2, 3, 5, 6]);
-  t.like(await reading.statusWhen(({ lag }) => lag === 0), { losses: 2 });
-});
+testWithServers(
+  'a stream that is deleted and created again is read, with ids from the app or from Redis',
+  async (t) => {
+    const reading = await Reading.start(t, await queue().create('again'));
+    const add = (id: string, n: number) => queue().send('XADD', 'again', id, 'data', JSON.stringify({ to: 0, n }));
+    await Promise.all([add('1-1', 1), add('2-1', 2)]);
+    await reading.upTo(2);
+    await Promise.all([queue().send('DEL', 'again'), add('1-1', 3)]);
+    await reading.upTo(3);
+    await add('*', 5);
+    await reading.upTo(5);
+    await Promise.all([queue().send('DEL', 'again'), add('*', 6)]);
+    t.deepEqual(await reading.upTo(6), [1, 2, 3, 5, 6]);
+    t.like(await reading.statusWhen(({ lag }) => lag === 0), { losses: 2 });
+  },
+);
 
 testWithServers('a stream that returns to an older state is not read twice', async (t) => {
   const reading = await Reading.start(t, await queue().create('older'));

@@ -1,4 +1,4 @@
-/** What holds for every source, shown with one that an app defines. */
+/** The guarantees of every source, shown with one that an app defines. */
 import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';

@@ -10,7 +10,7 @@ test('data stays the text that was sent, on one line, and all else is parsed', (
   t.deepEqual(parseMessages(frame), { ref: 7, messages: [{ data: '[1.50, "ü"]', seq: 10, id: 'a\n' }, { data: '2' }] });
 });
 
-test('data of any depth is only marked, and `__proto__` is no field', (t) => {
+test('data of any depth is only marked, and `__proto__` is ignored', (t) => {
   const frame = `[{"data":${nested(32)}},{"data":${nested(33)}},{"data":${nested(50_000)}},{"__proto__":{"ref":1}}]`;
   t.deepEqual(parseMessages(frame), [{ data: nested(32) }, { data: TOO_DEEP }, { data: TOO_DEEP }, {}]);
 });

@@ -138,7 +138,7 @@ export class SlotOutages {
     for (let slot = 0; slot < table.owners.length; slot++) {
       const index = table.owners[slot]!;
       const owner = table.members[index]?.id;
-      // only a table without live members lacks owners, and that is no outage
+      // only a table without live members lacks owners, and that is not an outage
       const state = owner === undefined ? 'served' : this.#stateOfSlot(states[index]!, owner, slot);
       let outage = outages[slot];
       if (outage !== undefined && (state === 'served' || state === 'unclear' || outage.owner !== owner)) {

@@ -1,4 +1,4 @@
-/** Lets the parts of a presence run that are no programs of the world call the core of a node. */
+/** Lets the parts of a presence run that are not programs of the world call the core of a node. */
 import type { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { World } from '../world.js';
 
