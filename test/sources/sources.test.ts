@@ -251,6 +251,8 @@ test('an error shows its causes, but not the password in any spelling', (t) => {
   const cause = new AggregateError([new Error('refused a/b, a%2Fb and c d')]);
   const text = describeFailure(new Error('Login failed.', { cause }), 'postgres://app:a%2Fb@db?password=c+d');
   t.is(text, 'Login failed: refused ***, *** and ***');
+  // an app's own source may have any field
+  t.is(describeFailure(new Error('down'), '127.0.0.1:4222'), 'down');
 });
 
 test('a node without sources lists none, and loads nothing of them', async (t) => {

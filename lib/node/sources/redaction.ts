@@ -24,7 +24,7 @@ function messagesOf(error: unknown): string[] {
 
 /** Returns them both percent-encoded and decoded. PostgreSQL also takes passwords in the query. */
 function passwordsIn(url: string): string[] {
-  if (url === '') return [];
+  if (!URL.canParse(url)) return [];
   const { password, searchParams } = new URL(url);
   const inQuery = [...searchParams].filter(([name]) => name.endsWith('password')).map(([, value]) => value);
   return [password, unescapeText(password), ...inQuery].filter((text) => text !== '');
