@@ -60,14 +60,18 @@ export async function topicReader(url: string, topic: string): Promise<Source['r
 }
 
 async function loadKafka(): Promise<typeof import('@platformatic/kafka')> {
-  if (Number.parseInt(process.versions.node, 10) < 22)
+  if (isBelow(process.versions.node, 22, 22))
     throw libraryError('Kafka', WANTED, `needs Node 22.22 or later, not ${process.versions.node}`);
   const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
   const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
-  const [major, minor] = version.split('.').map(Number);
-  if (major! < 2 || (major === 2 && minor! < 15))
+  if (isBelow(version, 2, 15))
     throw libraryError('Kafka', WANTED, `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`);
   return import('@platformatic/kafka');
+}
+
+function isBelow(version: string, majorMin: number, minorMin: number): boolean {
+  const [major, minor] = version.split('.').map(Number);
+  return major! < majorMin || (major === majorMin && minor! < minorMin);
 }
 
 class TopicReader {
