@@ -125,8 +125,10 @@ export class Webhooks {
     this.#isFailing[kind] = typeof status === 'string' || !isOk(status);
     if (!this.#isFailing[kind]) return 'accepted';
     const why = typeof status === 'string' ? status : `the answer was ${status}${status < 500 ? this.#secretHint : ''}`;
-    if (!wasFailing) this.#node.emit('warning', `could not send ${kind} to ${this.#url}, will retry: ${why}`, false);
-    return typeof status === 'number' && REFUSALS.has(status) ? 'refused' : 'failed';
+    const isRefused = typeof status === 'number' && REFUSALS.has(status);
+    const next = isRefused && kind === 'unreached' ? 'and dropped them' : 'will retry';
+    if (!wasFailing) this.#node.emit('warning', `could not send ${kind} to ${this.#url}, ${next}: ${why}`, false);
+    return isRefused ? 'refused' : 'failed';
   }
 
   /** Resolves with the status of the answer. */
