@@ -52,6 +52,7 @@ export async function call<T>(
   path: string,
   body?: unknown,
   method = body === undefined ? 'GET' : 'POST',
+  parse: (text: string) => unknown = JSON.parse,
 ): Promise<T> {
   const url = nodeUrl(target.node);
   const headers: Record<string, string> = {
@@ -76,7 +77,7 @@ export async function call<T>(
   }
   let answer: unknown;
   try {
-    answer = JSON.parse(text);
+    answer = parse(text);
   } catch {
     throw new CommandError('bad-answer', `${url}${path} answered ${response.status} without JSON; is it a halod node?`);
   }

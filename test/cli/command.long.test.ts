@@ -294,6 +294,14 @@ test('control characters in a message do not reach the terminal', async (t) => {
   await node.close();
 });
 
+test('state prints the value of each key, and long numbers with all their digits', async (t) => {
+  const node = await createNode({ port: 0 });
+  t.teardown(() => node.close({ drain: false }));
+  await run(['publish', 'room', '12345678901234567891', '--key', 'id', '--node', node.url]);
+  t.is((await run(['state', 'room', '--node', node.url])).stdout, 'id  12345678901234567891\n');
+  t.regex((await run(['state', 'room', '--json', '--node', node.url])).stdout, /"state":\{"id":12345678901234567891\}/);
+});
+
 test('status, locate and plan show the cluster as its nodes see it', async (t) => {
   const first = await createNode({ port: 0, preset: 'local', moveRate: 70 });
   const second = await createNode({ port: 0, preset: 'local', moveRate: 50, seeds: [first.url] });
