@@ -119,6 +119,21 @@ test('--publish-url asks a server, and the client tries again if that server fai
   t.is(questions[1]!.id, questions[2]!.id);
 });
 
+test('--publish-url gets long numbers with all their digits, and its answer keeps them', async (t) => {
+  const server = createServer(async (request, response) => {
+    response.end((await text(request)).replace('891]', '892]'));
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  await fetch(`${node.url}/v1/publish`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{"channel":"room","data":[12345678901234567891]}',
+  });
+  t.regex(await (await fetch(`${node.url}/v1/history/room`)).text(), /"data":\[12345678901234567892\]/);
+});
+
 test('one message goes to many channels, each with a result of its own', async (t) => {
   const node = await startNode(t);
   await node.publish('ended', 0, { end: true });

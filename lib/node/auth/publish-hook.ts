@@ -9,10 +9,11 @@ import type { Data, PublishItem } from '../../wire/client.js';
 import { messageIdOf } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
+import { type Fields, parseMessages, TOO_DEEP, tooDeep } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { checkChannel, checkId } from '../../wire/names.js';
-import { encodeData } from '../../wire/payload.js';
+import { checkSize, encodeData } from '../../wire/payload.js';
 import type { OnPublish, Who } from '../embedding.js';
 import { readText } from '../read-text.js';
 import { withTimeout } from './app-decisions.js';
@@ -38,8 +39,19 @@ interface Sender {
 /** The app did not answer. Unlike a refusal, this makes the client try again. */
 class NoAnswer extends HalodError {}
 
+/** Data as JSON text, in which long numbers keep all their digits. */
+class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 export class PublishHook {
   readonly #onPublish: OnPublish | undefined;
+  /** The app is asked over HTTP, and gets data as `JsonText`. */
+  readonly #isRemote: boolean;
   readonly #rules: readonly (readonly [pattern: string, schema: StandardSchema | undefined])[];
   readonly #isUsed: boolean;
   readonly #hasApiKey: boolean;
@@ -47,6 +59,7 @@ export class PublishHook {
 
   constructor(options: NodeOptions, onPublish: OnPublish | undefined, ports: PublishHookPorts) {
     this.#onPublish = onPublish ?? (options.publishUrl === '' ? undefined : postingTo(options, ports.warn));
+    this.#isRemote = this.#onPublish !== onPublish;
     this.#rules = Object.entries(options.channels).map(([pattern, { schema }]) => [pattern, schema]);
     this.#isUsed = this.#onPublish !== undefined || this.#rules.some(([, schema]) => schema !== undefined);
     this.#hasApiKey = options.apiKey.length > 0;
@@ -96,8 +109,8 @@ export class PublishHook {
   }
 
   /** @throws HalodError */
-  async #ask(who: Who, given: PublishItem): Promise<PublishItem> {
-    const item = given.id === undefined && given.seq === undefined ? { ...given, id: this.#ports.newId() } : given;
+  async #ask(who: Who, sent: PublishItem): Promise<PublishItem> {
+    const item = sent.id === undefined && sent.seq === undefined ? { ...sent, id: this.#ports.newId() } : sent;
     const { channel, key, replaces, publisher = '', seq = 0 } = item;
     const id = messageIdOf({ explicitId: item.id ?? '', publisher, seq });
     const schema = this.#rules.find(([pattern]) => matches(pattern, channel))?.[1];
@@ -106,7 +119,8 @@ export class PublishHook {
       const isRemoval = key !== undefined && data === null;
       const valid = schema === undefined || isRemoval ? undefined : await validate(schema, data);
       const about = { id, key, replaces, keep: item.kind === undefined };
-      const changed = await this.#onPublish?.(who, channel, valid === undefined ? data : valid, about);
+      const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
+      const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
       return changed === undefined ? valid : changed;
     };
     const answer = await withTimeout(decide().then((data) => ({ data }), refusalOf)).catch((error: HalodError) => {
@@ -134,7 +148,7 @@ export class PublishHook {
 
   #encode(data: unknown): Data {
     try {
-      return encodeData(data);
+      return data instanceof JsonText ? checkSize(data.text) : encodeData(data);
     } catch (error) {
       this.#ports.warn(`onPublish returned what cannot be stored: ${(error as Error).message}`);
       throw error;
@@ -161,12 +175,11 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
 function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => void): OnPublish {
   const headers = { 'content-type': 'application/json', ...(apiKey[0] && { authorization: `Bearer ${apiKey[0]}` }) };
   let openCalls = 0;
-  const post = async (question: object): Promise<{ readonly status: number; readonly text: string }> => {
+  const post = async (body: string): Promise<{ readonly status: number; readonly text: string }> => {
     if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
     openCalls++;
     try {
       const signal = AbortSignal.timeout(LIMITS.appAnswerMs);
-      const body = JSON.stringify(question);
       const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
       const text = await readText(response, 2 * LIMITS.dataBytesMax);
       if (response.ok || REFUSING_STATUSES.includes(response.status)) return { status: response.status, text };
@@ -180,20 +193,26 @@ function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => 
     }
   };
   return async (who, channel, data, about) => {
-    const content = data instanceof Uint8Array ? { data: encodeBase64(data), encoding: 'base64' } : { data };
-    const { status, text } = await post({ ...who, channel, ...content, ...about });
-    const answer = fieldsIn(text);
-    if (REFUSING_STATUSES.includes(status)) throw new Error(typeof answer.message === 'string' ? answer.message : text);
-    return answer.encoding === 'base64' && typeof answer.data === 'string'
-      ? Buffer.from(answer.data, 'base64')
-      : answer.data;
+    const fields = JSON.stringify({ ...who, channel, ...about });
+    const { status, text } = await post(`${fields.slice(0, -1)},${dataFields(data)}}`);
+    const { message, data: json, encoding } = fieldsIn(text);
+    if (REFUSING_STATUSES.includes(status)) throw new Error(typeof message === 'string' ? message : text);
+    if (json === TOO_DEEP) throw tooDeep();
+    if (typeof json !== 'string') return undefined;
+    const isBytes = encoding === 'base64' && json.startsWith('"');
+    return isBytes ? Buffer.from(JSON.parse(json) as string, 'base64') : new JsonText(json);
   };
 }
 
-/** No fields if the text is not JSON, such as `OK`. */
-function fieldsIn(text: string): { readonly data?: unknown; readonly encoding?: unknown; readonly message?: unknown } {
+function dataFields(data: unknown): string {
+  if (data instanceof Uint8Array) return `"data":"${encodeBase64(data)}","encoding":"base64"`;
+  return `"data":${data instanceof JsonText ? data.text : JSON.stringify(data)}`;
+}
+
+/** `data` is JSON text. There are no fields if the answer is not JSON, such as `OK`. */
+function fieldsIn(text: string): Fields {
   try {
-    return JSON.parse(text) ?? {};
+    return (parseMessages(text) as Fields | null) ?? {};
   } catch {
     return {};
   }
