@@ -55,6 +55,8 @@ function entry(logId: LogId, s: number, others = ''): Entry {
 class FeedHarness {
   owner: NodeId = ME;
   readonly stored: Entry[] = [];
+  /** Those of `stored` that reads skip. */
+  readonly duplicates = new Set<Entry>();
   gap: Gap | null = null;
   readonly sent: { to: NodeId; message: RoutingMessage }[] = [];
   readonly reads = new RemoteReads((to, message) => void this.sent.push({ to, message }));
@@ -97,7 +99,7 @@ class FeedHarness {
 
   #read(after: Position | 'start'): ReadResult {
     const from = after === 'start' ? EMPTY_POSITION : after;
-    const entries = this.stored.filter((e) => e.s > (from.get(e.logId) ?? 0));
+    const entries = this.stored.filter((e) => e.s > (from.get(e.logId) ?? 0) && !this.duplicates.has(e));
     return { gap: this.gap, entries, position: this.#head(), complete: true, isSearching: false };
   }
 }
@@ -212,6 +214,19 @@ test('all entries that a peer gets in one turn are sent in one message', (t) => 
   harness.peers.flush();
   t.is(harness.lastSent('feed-entries').entries.length, 2);
   t.is(harness.sent.length, 2, 'feed-start and feed-entries');
+});
+
+test('a peer that catches up learns the position after duplicates, which it does not get', (t) => {
+  const harness = new FeedHarness();
+  const duplicate = entry(B, 1);
+  harness.stored.push(entry(A, 1), duplicate, entry(A, 2, '~BBBBBBBB.1'));
+  harness.duplicates.add(duplicate);
+  harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 1, after: '1~AAAAAAAA.1' }, 0);
+  t.deepEqual(
+    harness.sent.map(({ message }) => message.type),
+    ['feed-start', 'feed-entries', 'feed-position'],
+  );
+  t.is(harness.lastSent('feed-position').position, '1~AAAAAAAA.2~BBBBBBBB.1');
 });
 
 test('the stream to a peer ends when its lease is not renewed', (t) => {

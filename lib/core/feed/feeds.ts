@@ -369,6 +369,8 @@ export class Feeds {
     for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(had, result.entries[i]!);
     // after a gap only the read's position counts: the reader's own would report lost logs again
     reader.after = result.gap === null ? mergePositions(had, result.position) : result.position;
+    // or the peer would ask the next owner for the skipped entries, and get a gap once they are removed
+    if (reader.isPeer && reader.hasStarted && hasSkippedEntries(had, result)) reader.onPosition(reader.after);
     if (!result.complete || !endsAtCursor || result.isSearching) {
       this.#toRevisit.add(feed);
       return;
@@ -424,6 +426,13 @@ export class Feeds {
     reader.hasStarted = true;
     reader.onStart(formatPosition(position), recovered, hasEnded);
   }
+}
+
+/** Whether the read has moved the position further than its gap and its entries show, as past duplicates. */
+function hasSkippedEntries(had: Position, { gap, entries, position }: ReadResult): boolean {
+  const shown = new Map(gap?.position ?? had);
+  for (const { logId, s } of entries) shown.set(logId, s);
+  return !coversPosition(shown, position);
 }
 
 function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {
