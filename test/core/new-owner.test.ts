@@ -96,6 +96,27 @@ for (const [name, change] of Object.entries(CHANGES)) {
   });
 }
 
+test('after two changes of owner, a reader from now that resumes gets no older message', (t) => {
+  const cluster = clusterWithMessages(4);
+  const staying = [cluster.nodes[0]!, cluster.nodes[3]!];
+  const channels = Array.from({ length: 60 }, (_, i) => `long:${i}`);
+  for (const node of staying) for (const channel of channels) subscribe(cluster, node, channel, 'now');
+  for (const dying of cluster.nodes.slice(1, 3)) {
+    for (const channel of channels) for (let n = 1; n <= 6; n++) cluster.publish(cluster.nodes[0]!, channel, n);
+    cluster.run(500);
+    cluster.kill(dying);
+    cluster.run(5_000);
+  }
+  const arrived = staying.flatMap((node) => channels.map((channel) => subscribe(cluster, node, channel, 'now')));
+  cluster.run(500);
+  const resumed = arrived.map((sink) => {
+    const { channel, position } = sink.ofType('subscribed')[0]!;
+    return subscribe(cluster, cluster.nodes[0]!, channel, position);
+  });
+  cluster.run(500);
+  t.deepEqual(resumed.flatMap(dataOf), []);
+});
+
 test('the last node of three lists what it holds', (t) => {
   const cluster = clusterWithMessages(3);
   for (const node of cluster.nodes.slice(1)) cluster.kill(node);

@@ -166,7 +166,7 @@ export class Delivery {
     const { entries } = this.#store;
     const hasReaders = this.#ports.hasReaders(channel.name);
     if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
-      this.#skipUnread(channel, hasReaders);
+      this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;
     let isHeldUp = false;
     for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
@@ -203,10 +203,10 @@ export class Delivery {
   }
 
   /**
-   * Marks committed entries as delivered without looking at them, because no live reader would get them. A feed still gets the
-   * last entry, and the end of the channel, from which it knows where the channel stands.
+   * Marks committed entries as delivered without looking at them, because no live reader would get them. A feed gets the new
+   * position, and still the last entry and the end of the channel, from which it knows whether the channel has ended.
    */
-  #skipUnread(channel: Channel, hasFeed: boolean): void {
+  #skipUnread(channel: Channel, hasFeed: boolean, now: number): void {
     const { entries } = this.#store;
     if (channel.parts.some(({ log, last, deliveredUpTo }) => last > deliveredUpTo && last > log.committed)) return;
     let index = hasFeed ? channel.length - 1 : channel.length;
@@ -217,6 +217,7 @@ export class Delivery {
       const next = entries.firstOf(channel, part.log, index);
       channel.setDelivered(part, next === undefined ? part.last : entries.at(next).previous, stamp);
     }
+    if (hasFeed) this.#ports.positionMoved(channel.name, channel.head(), now);
   }
 
   /** Readers have the message from another log, or need nothing of a deleted one. */
