@@ -146,3 +146,17 @@ test('one message goes to many channels, each with a result of its own', async (
   t.deepEqual([await stored(node, 'a'), await stored(node, 'b')], [[1], [1, 2]]);
   t.is((await post(node, '/v1/publish', { channels: ['a'], channel: 'b', data: 1 })).status, 400);
 });
+
+test('a hook can refuse the removal of a key, but cannot turn it into a value', async (t) => {
+  const node = await startApp(t, {
+    onPublish({ user }, _channel, data, { key }) {
+      if (key === 'fixed' && data === null) throw new Error('it stays');
+      return { ...data, by: user };
+    },
+  });
+  const room = clientOf(t, [node.url]).subscribe('room');
+  for (const key of ['loose', 'fixed']) await room.set(key, { n: 1 });
+  await room.remove('loose');
+  t.is(await outcomeOf(room.remove('fixed')), 'refused: it stays');
+  t.deepEqual(await node.channelState('room'), new Map([['fixed', { n: 1, by: 'ann' }]]));
+});

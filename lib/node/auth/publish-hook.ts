@@ -121,6 +121,8 @@ export class PublishHook {
       const about = { id, key, replaces, keep: item.kind === undefined };
       const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
+      // any other data would give the key a value, while the client is told that it was removed
+      if (isRemoval) return undefined;
       return changed === undefined ? valid : changed;
     };
     const answer = await withTimeout(decide().then((data) => ({ data }), refusalOf)).catch((error: HalodError) => {
