@@ -50,7 +50,10 @@ export interface AboutMessage {
   readonly keep: boolean;
 }
 
-/** Return the data to store, or undefined to change nothing. Throw to refuse the message with the error's text. */
+/**
+ * Return the data to store, or undefined to change nothing. Throw to refuse the message with the error's text. If the error has
+ * `retry: true`, the client tries again instead.
+ */
 // biome-ignore lint/suspicious/noExplicitAny: the app defines the types of its data
 export type OnPublish = (who: Who, channel: string, data: any, about: AboutMessage) => unknown;
 

@@ -6,7 +6,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../lib/client/index.js';
-import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
+import { type CreateNodeOptions, createNode, HalodError, type Node } from '../../lib/index.js';
 import { post, startNode, until } from './running.js';
 
 const KEY = 'k'.repeat(32);
@@ -159,4 +159,19 @@ test('a hook can refuse the removal of a key, but cannot turn it into a value', 
   await room.remove('loose');
   t.is(await outcomeOf(room.remove('fixed')), 'refused: it stays');
   t.deepEqual(await node.channelState('room'), new Map([['fixed', { n: 1, by: 'ann' }]]));
+});
+
+test('an error with `retry` makes the client try again in order, and the node warns', async (t) => {
+  const failures = [new HalodError('unavailable', 'db down'), Object.assign(new Error('db busy'), { retry: true })];
+  const node = await startApp(t, {
+    onPublish() {
+      if (failures.length > 0) throw failures.shift();
+    },
+  });
+  const warnings: string[] = [];
+  node.on('warning', (warning) => warnings.push(warning));
+  const client = clientOf(t, [node.url]);
+  await Promise.all([client.publish('room', 1), client.publish('room', 2)]);
+  t.deepEqual(await stored(node), [1, 2]);
+  t.regex(warnings.join(), /tries again: db down.*tries again: db busy/);
 });

@@ -125,7 +125,12 @@ export class PublishHook {
       if (isRemoval) return undefined;
       return changed === undefined ? valid : changed;
     };
-    const answer = await withTimeout(decide().then((data) => ({ data }), refusalOf)).catch((error: HalodError) => {
+    const answer = await withTimeout(
+      decide().then(
+        (data) => ({ data }),
+        (error: unknown) => this.#fail(error),
+      ),
+    ).catch((error: HalodError) => {
       throw error.code === 'refused' ? error : new NoAnswer(error.code, error.message);
     });
     return answer.data === undefined ? item : { ...item, data: this.#encode(answer.data) };
@@ -148,6 +153,16 @@ export class PublishHook {
     throw failure.retry && failure.code !== 'order' ? failure : error;
   }
 
+  /** What the app throws is a refusal, unless it has `retry: true`. */
+  #fail(error: unknown): never {
+    if (error instanceof NoAnswer) throw error;
+    const text = (error instanceof Error ? error.message : String(error)).slice(0, REASON_CHARACTERS_MAX);
+    if ((error as { retry?: unknown } | null | undefined)?.retry !== true)
+      throw new HalodError('refused', text || 'refused by the application');
+    this.#ports.warn(`onPublish failed, so the client tries again: ${text}`);
+    throw unavailable();
+  }
+
   #encode(data: unknown): Data {
     try {
       return data instanceof JsonText ? checkSize(data.text) : encodeData(data);
@@ -158,10 +173,8 @@ export class PublishHook {
   }
 }
 
-function refusalOf(error: unknown): never {
-  if (error instanceof NoAnswer) throw error;
-  const text = error instanceof Error ? error.message : String(error);
-  throw new HalodError('refused', text.slice(0, REASON_CHARACTERS_MAX) || 'refused by the application');
+function unavailable(): NoAnswer {
+  return new NoAnswer('unavailable', 'the application cannot be asked now; try again');
 }
 
 /** Resolves with the schema's output. @throws Error that names the first issue */
@@ -189,7 +202,7 @@ function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => 
     } catch (error) {
       const { message, cause } = error as Error & { cause?: Error };
       warn(`--publish-url: ${cause?.message || message}`);
-      throw new NoAnswer('unavailable', 'the application cannot be asked now; try again');
+      throw unavailable();
     } finally {
       openCalls--;
     }
