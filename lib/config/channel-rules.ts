@@ -44,7 +44,10 @@ export function readChannelPatterns(patterns: ChannelPatterns, source = 'channel
       const key = name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
       const kind = Object.hasOwn(KINDS, key) ? KINDS[key] : undefined;
       if (kind === undefined)
-        throw new OptionError(source, `${where}: unknown option ${name}${suggestion(name, Object.keys(KINDS))}`);
+        throw new OptionError(
+          source,
+          `${where}: unknown option ${name}${suggestion(name, [...Object.keys(KINDS), 'schema'])}`,
+        );
       const field = key === 'historyAgeMs' ? 'historyAge' : key;
       if (field in parsed) throw new OptionError(source, `${where}: ${field} is given twice`);
       parsed[field] = readValue({ kind }, value, `${where}, ${name}`);

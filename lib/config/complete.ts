@@ -15,22 +15,23 @@ import { readValue } from './values.js';
 
 /**
  * `appIdentifiesClients`: the node is embedded in an app that says who clients are, so it needs no API key or tokens.
+ * `otherNames`: options that the caller reads itself, which are suggested for a misspelled name too.
  * @throws OptionError for an unknown name, an invalid value, or values that contradict each other
  */
-export function completeOptions(given: GivenOptions, appIdentifiesClients = false): NodeOptions {
+export function completeOptions(
+  given: GivenOptions,
+  appIdentifiesClients = false,
+  otherNames: readonly string[] = [],
+): NodeOptions {
   const complete: Record<string, unknown> = { ...DEFAULTS };
   const { historyAge, ...others } = given;
   for (const [key, value] of Object.entries(others)) {
     if (value === undefined || (value === null && DEFAULTS[key as keyof NodeOptions] === null)) continue;
     const spec = OPTIONS.find((candidate) => candidate.key === key);
-    if (!spec)
-      throw new OptionError(
-        key,
-        `unknown option ${key}${suggestion(
-          key,
-          OPTIONS.map((known) => known.key),
-        )}`,
-      );
+    if (!spec) {
+      const names = [...OPTIONS.map((known) => known.key), ...otherNames];
+      throw new OptionError(key, `unknown option ${key}${suggestion(key, names)}`);
+    }
     // '' means no secret, as for a variable that is not set. In an app's server that could leave the node open to everyone.
     if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;
     complete[key] = checkValue(spec, value);

@@ -24,6 +24,17 @@ export interface CreateNodeOptions extends GivenOptions, Embedding {
   readonly env?: boolean;
 }
 
+/** The options that only `createNode` has. */
+const OWN_OPTIONS: readonly (keyof CreateNodeOptions)[] = [
+  'env',
+  'server',
+  'path',
+  'use',
+  'authenticate',
+  'authorize',
+  'onPublish',
+];
+
 /** Options that cannot be combined with `server`. */
 const DECIDED_BY_SERVER = ['host', 'port', 'tlsCert', 'tlsKey', 'workers'] as const;
 
@@ -46,10 +57,11 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   const isMounted = server !== undefined;
   const complete = isMounted
     ? mountedOptions(given, checkPath(path), server)
-    : completeOptions(given, authenticate !== undefined);
+    : completeOptions(given, authenticate !== undefined, OWN_OPTIONS);
   // anyone may reach the app's server, so if the node cannot check who a client is, all clients are anonymous
   const canIdentify = !isMounted || complete.insecure || usesTokens(complete) || complete.authUrl !== '';
   const identify = authenticate ?? (canIdentify ? undefined : () => null);
+  checkOnPublish(onPublish, complete);
   const embedding = {
     path,
     ...(server && { server }),
@@ -83,6 +95,13 @@ async function startNode(options: CreateNodeOptions): Promise<Node> {
   return node;
 }
 
+function checkOnPublish(onPublish: unknown, { publishUrl }: NodeOptions): void {
+  if (!onPublish) return;
+  if (typeof onPublish !== 'function') throw new OptionError('onPublish', 'onPublish: must be a function');
+  if (publishUrl !== '')
+    throw new OptionError('publishUrl', 'publishUrl: cannot be set together with onPublish; use one of them');
+}
+
 /** Clients use the app's own address, which may be a load balancer. So they are not redirected, unless `advertise` is set. */
 function mountedOptions(given: GivenOptions, path: string, server: AppServer): NodeOptions {
   if (typeof server.address !== 'function')
@@ -95,7 +114,7 @@ function mountedOptions(given: GivenOptions, path: string, server: AppServer): N
     throw new OptionError(superfluous, `${superfluous}: cannot be set together with server, which decides it`);
   const defaults = { console: false, relay: given.advertise === undefined };
   // `true`: needs no API key or tokens
-  const complete = completeOptions({ ...defaults, ...given }, true);
+  const complete = completeOptions({ ...defaults, ...given }, true, OWN_OPTIONS);
   checkSeeds(complete);
   return { ...complete, seeds: complete.seeds.map((seed) => seedUrl(seed, path, hasTls(server))) };
 }

@@ -175,3 +175,13 @@ test('an error with `retry` makes the client try again in order, and the node wa
   t.deepEqual(await stored(node), [1, 2]);
   t.regex(warnings.join(), /tries again: db down.*tries again: db busy/);
 });
+
+test('a hook that could not work is refused at the start, and a misspelled one gets a suggestion', async (t) => {
+  for (const [options, message] of [
+    [{ onPublish: 'x' }, /^onPublish: must be a function/],
+    [{ onPublish() {}, publishUrl: 'http://127.0.0.1:1' }, /together with onPublish/],
+    [{ onpublish() {} }, /did you mean onPublish\?/],
+    [{ channels: { room: { shema: {} } } }, /did you mean schema\?/],
+  ] as const)
+    await t.throwsAsync(startApp(t, options as CreateNodeOptions), { name: 'OptionError', message });
+});
