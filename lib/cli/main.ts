@@ -96,7 +96,9 @@ withCommonOptions(program.command('publish'))
   .option('--text', 'treat DATA as text even if it is JSON')
   .option('--end', 'make this the last message of the channel, as for the last line of a log')
   .option('--key <KEY>', "make DATA the value of this key in the channel's state; null removes the key")
+  .option('--if-absent', 'with --key: fail if the key has a value')
   .option('--replaces <ID>', 'edit the message with this id')
+  .option('--as <USER>', 'the user that readers see as the sender')
   .action(async (channel: string, data: string, options: PublishFlags) => {
     const { runPublish } = await import('./publish.js');
     process.exitCode = await runPublish(channel, data, options);

@@ -20,7 +20,9 @@ interface MessageOptions {
   readonly text?: true;
   readonly end?: true;
   readonly key?: string | undefined;
+  readonly ifAbsent?: true | undefined;
   readonly replaces?: string | undefined;
+  readonly as?: string | undefined;
 }
 
 export type PublishFlags = CommonOptions & MessageOptions;
@@ -33,6 +35,7 @@ const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<number> {
   checkArgument('channel', channel);
   if (options.id !== undefined) checkArgument('id', options.id, '--id');
+  if (options.as !== undefined) checkArgument('user', options.as, '--as');
   if (data === '-') return publishLines(channel, options);
   checkEncoding('the data', data);
   if (!options.text && isBrokenJson(data)) note('the data is not valid JSON, so it is sent as text');
@@ -47,8 +50,8 @@ export async function runPublish(channel: string, data: string, options: Publish
 
 /** A message as JSON. Data that is JSON is passed on as text, so that its numbers keep all their digits. */
 export function messageOf(channel: string, data: string, options: MessageOptions): string {
-  const { id = randomUUID(), end, key, replaces } = options;
-  const fields = JSON.stringify({ channel, id, end, key, replaces });
+  const { id = randomUUID(), end, key, ifAbsent, replaces, as } = options;
+  const fields = JSON.stringify({ channel, id, end, key, ifAbsent, replaces, as });
   return `${fields.slice(0, -1)},"data":${!options.text && isJson(data) ? data : JSON.stringify(data)}}`;
 }
 
@@ -81,7 +84,7 @@ async function postWithRetries<T>(body: string, options: PublishFlags): Promise<
 
 async function publishLines(channel: string, options: PublishFlags): Promise<number> {
   if (options.id !== undefined) throw new UsageError('--id is for one message and cannot be used with standard input');
-  const dataOptions = { ...(options.text && { text: options.text }), key: options.key, replaces: options.replaces };
+  const { end, ...dataOptions } = options;
   let stored = 0;
   let refused = 0;
   let warns = !options.text;
@@ -103,7 +106,7 @@ async function publishLines(channel: string, options: PublishFlags): Promise<num
       }
     }
   }
-  if (options.end) await postWithRetries(messageOf(channel, 'null', { end: true }), options);
+  if (end) await postWithRetries(messageOf(channel, 'null', { end, as: options.as }), options);
   if (!options.json)
     printLine(`${formatCount(stored)} stored${refused > 0 ? `, ${formatCount(refused)} refused` : ''}`);
   return refused > 0 ? EXIT.failed : EXIT.done;

@@ -302,6 +302,18 @@ test('state prints the value of each key, and long numbers with all their digits
   t.regex((await run(['state', 'room', '--json', '--node', node.url])).stdout, /"state":\{"id":12345678901234567891\}/);
 });
 
+test('publish edits the message of a user with --as, and keeps a value with --if-absent', async (t) => {
+  const node = await createNode({ port: 0 });
+  t.teardown(() => node.close({ drain: false }));
+  const publish = (...rest: string[]) => run(['publish', 'room', ...rest, '--node', node.url]);
+  const { id } = await node.publish('room', 'helo', { as: 'ann' });
+  await publish('hello', `--replaces=${id}`, '--as', 'ann');
+  t.like((await node.history('room')).messages, [{ data: 'hello', user: 'ann' }]);
+  t.is((await publish('ann', '--key', 'seat', '--if-absent')).code, 0);
+  t.is((await publish('bob', '--key', 'seat', '--if-absent')).code, 1);
+  t.is((await node.channelState('room')).get('seat'), 'ann');
+});
+
 test('status, locate and plan show the cluster as its nodes see it', async (t) => {
   const first = await createNode({ port: 0, preset: 'local', moveRate: 70 });
   const second = await createNode({ port: 0, preset: 'local', moveRate: 50, seeds: [first.url] });
