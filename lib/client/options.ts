@@ -82,7 +82,7 @@ export interface PublishOptions {
 }
 
 /** The options of `set` and `remove`. */
-export type KeyOptions = Pick<PublishOptions, 'id' | 'while' | 'ifAbsent' | 'echo'>;
+export type KeyOptions = Pick<PublishOptions, 'id' | 'while' | 'ifAbsent' | 'keep' | 'echo'>;
 
 /** For halod's own packages, which must recognise a message that arrives before its result. */
 export interface OwnPublishOptions extends PublishOptions {

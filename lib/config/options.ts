@@ -52,6 +52,9 @@ export interface ChannelOptions {
   readonly historyAge?: number | string;
   /** Instead of `historyAge`, as in the options of the node. */
   readonly historyAgeMs?: number;
+  /** `historyBytes` and `historyAge` as a config file spells them. */
+  readonly 'history-bytes'?: number | string;
+  readonly 'history-age'?: number | string;
   /** How many keys the channel keeps. By default the node's `keys`. */
   readonly keys?: number;
   /** Checks the data of clients' messages before they are stored. */
