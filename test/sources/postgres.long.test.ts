@@ -57,6 +57,25 @@ testWithServers('more open ids than the position can hold only delay the rows af
   t.is(reading.received.length, 800);
 });
 
+testWithServers('nothing is skipped for a field that is no column, until the data of some row has it', async (t) => {
+  await sql(
+    `create table typo (id bigserial, "user" int, data jsonb); insert into typo values (default, 0, '{"n": 1}')`,
+  );
+  const reading = await Reading.start(t, { name: 'typo', url: queue().url, table: 'typo', channel: 'to:{usr}' });
+  const { error, skipped } = await reading.statusWhen(({ state }) => state === 'retrying');
+  t.regex(error!, /needs \{usr\}.*did you mean user\?/);
+  t.is(skipped, 0);
+  await sql('alter table typo rename "user" to usr');
+  t.deepEqual(await reading.upTo(1), [1]);
+
+  // more rows without the field than one read returns
+  const other = await Reading.start(t, await queue().create('lacking'));
+  await sql(`insert into lacking (data) select '{}' from generate_series(1, 600)`);
+  await other.statusWhen(({ state }) => state === 'retrying');
+  await queue().write('lacking', orders(2));
+  t.deepEqual(await other.upTo(2), [2]);
+});
+
 testWithServers('columns name the channel, and rows that cannot be messages are counted', async (t) => {
   await sql('create schema app; create table app."Mail" (id int generated always as identity, "user" int, data text)');
   const reading = await Reading.start(t, { name: 'mail', url: queue().url, table: 'app."Mail"', channel: 'to:{user}' });

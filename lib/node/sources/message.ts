@@ -32,6 +32,15 @@ export function messageOf(sourceName: string, template: string, entry: SourceEnt
   return { channel, id, json };
 }
 
+/** Whether the text is a JSON object with this field. */
+export function hasField(json: string, name: string): boolean {
+  try {
+    return ownValue(JSON.parse(json), name) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
 function readJson(given: string | Uint8Array): string {
   if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
   checkSize(given);

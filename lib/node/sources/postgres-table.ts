@@ -1,7 +1,9 @@
 /** The queries with which postgres.ts reads an outbox. Each is a transaction of its own, so they pass through PgBouncer. */
 import type { Client } from 'pg';
+import { suggestion } from '../../wire/nearest.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import type { ReadIds } from './id-gaps.js';
+import { hasField } from './message.js';
 
 export interface OutboxRow {
   readonly id: string;
@@ -42,6 +44,8 @@ where relation in ($1::regclass, $2::regclass) and mode = 'RowExclusiveLock'
 /** One character more than a message may have is enough to refuse it. */
 const JSON_TEXT = `coalesce(left(data::text, ${PUBLIC_LIMITS.dataBytesMax + 1}), 'null')`;
 const DIGEST = `hashtextextended(${JSON_TEXT}, 0)::text`;
+/** This many of the newest rows are searched for a field that the next rows lack. */
+const SAMPLE_ROWS = 100;
 
 /** @throws Error if the table cannot be read without missing rows */
 export async function describeTable(client: Client, table: string): Promise<TableFacts> {
@@ -63,13 +67,18 @@ export class OutboxTable {
   readonly #sequence: string;
   /** The fields of the channel that are columns. */
   readonly #fields: readonly string[];
+  readonly #columns: readonly string[];
   readonly #readQuery: string;
+  /** The other fields of the channel, until they are found in the data of a row. */
+  #unseenFields: readonly string[];
 
   constructor(client: Client, { name, sequence, columns }: TableFacts, fields: readonly string[]) {
     this.name = name;
     this.#client = client;
     this.#sequence = sequence;
     this.#fields = fields.filter((field) => columns.includes(field));
+    this.#columns = columns;
+    this.#unseenFields = fields.filter((field) => !columns.includes(field));
     const values = this.#fields.map((field) => `, t.${client.escapeIdentifier(field)}::text`).join('');
     // the outer join returns the first two columns even without rows
     this.#readQuery = `
@@ -98,6 +107,26 @@ export class OutboxTable {
       fields: Object.fromEntries(this.#fields.map((field, i) => [field, fields[i]!])),
     });
     return { file, newestId, rows: firstId === null ? [] : rows.map(rowOf) };
+  }
+
+  /**
+   * A field that is neither a column nor in any data is a mistake in `channel`, for which all rows would be skipped. A row that
+   * only lacks the field is skipped as soon as another has it.
+   * @throws Error
+   */
+  async checkFields(rows: readonly OutboxRow[]): Promise<void> {
+    if (this.#unseenFields.length === 0 || rows.length === 0) return;
+    const unseenIn = (some: readonly { json: string }[]): string[] =>
+      this.#unseenFields.filter((field) => !some.some(({ json }) => hasField(json, field)));
+    this.#unseenFields = unseenIn(rows);
+    if (this.#unseenFields.length === 0) return;
+    const newest = `select ${JSON_TEXT} as json from ${this.name} order by id desc limit ${SAMPLE_ROWS}`;
+    this.#unseenFields = unseenIn((await this.#client.query(newest)).rows);
+    const [field] = this.#unseenFields;
+    if (field === undefined) return;
+    throw new Error(
+      `the channel needs {${field}}, which is neither a column of ${this.name} nor a field of its data${suggestion(field, this.#columns)}`,
+    );
   }
 
   /** The transactions that may have taken an id, and have not ended. */

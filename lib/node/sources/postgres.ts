@@ -86,6 +86,7 @@ class OutboxReader {
       const lost = `the ids of ${this.#table.name} have begun again, so it is read from its first row; rows that were not read before are gone`;
       return { entries: [], position: this.#position, lost };
     }
+    await this.#table.checkFields(rows);
     if (file !== before.file) this.#position = { ...before, file };
     const entries: SourceEntry<OutboxPosition>[] = [];
     for (const row of rows) {
