@@ -15,6 +15,13 @@ testWithServers('the field `data` becomes the message, and without it all fields
   t.like(await reading.statusWhen(({ lag }) => lag === 0), { skipped: 1, losses: 0 });
 });
 
+testWithServers('a stream that does not exist is reported, and read once it does', async (t) => {
+  const reading = await Reading.start(t, await queue().create('absent'));
+  await reading.statusWhen(() => reading.log.includes('the stream absent does not exist'));
+  await queue().write('absent', orders(1));
+  t.deepEqual(await reading.upTo(1), [1]);
+});
+
 testWithServers('trimming is reported only if it drops entries that were not read', async (t) => {
   const reading = await Reading.start(t, await queue().create('trimmed'));
   await queue().write('trimmed', orders(0, 1));

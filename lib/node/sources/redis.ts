@@ -34,8 +34,9 @@ const FIRST_TIME_ID = '1000000000000-0';
 const NO_STREAM: StreamInfo = { added: 0, length: 0, firstId: undefined, lastId: BEFORE_ALL };
 const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
 
-export async function streamReader(url: string, stream: string): Promise<Source['read']> {
+export async function streamReader(url: string, stream: string, warn: (text: string) => void): Promise<Source['read']> {
   const { createClient } = await loadLibrary('Redis', 'redis@6', () => import('redis'));
+  let hasLooked = false;
   return async function* (saved, signal) {
     const socket = {
       reconnectStrategy: false,
@@ -54,6 +55,8 @@ export async function streamReader(url: string, stream: string): Promise<Source[
         position = { stream, id: BEFORE_ALL, count: null, epoch: position ? position.epoch + 1 : 0 };
       for (;;) {
         const info = await client.sendCommand<unknown[]>(['XINFO', 'STREAM', stream]).then(infoOf, noStreamOr);
+        if (!hasLooked && info === NO_STREAM) warn(`the stream ${stream} does not exist; waiting for its first entry`);
+        hasLooked = true;
         // only entries that the counters include
         const range: string[] = ['XRANGE', stream, `(${position.id}`, info.lastId, 'COUNT', String(PAGE_ENTRIES)];
         const page = isBefore(position.id, info.lastId) ? await client.sendCommand<StreamEntry[]>(range) : [];

@@ -23,11 +23,13 @@ export class Sources implements SourceList {
 
   /** @throws OptionError if the client library of a source is missing */
   static async load(context: NodeContext, warn: Warn): Promise<Sources> {
-    const supervise = async (options: SourceOptions): Promise<Supervisor> =>
-      new Supervisor(context, await sourceOf(options), {
+    const supervise = async (options: SourceOptions): Promise<Supervisor> => {
+      const listener: RunListener = {
         describe: (error) => describeFailure(error, 'url' in options ? options.url : ''),
         warn: (text, kind) => warn(`source ${options.name}: ${text}`, `source ${options.name} ${kind}`),
-      });
+      };
+      return new Supervisor(context, await sourceOf(options, listener), listener);
+    };
     return new Sources(await Promise.all(context.options.sources.map(supervise)));
   }
 
@@ -57,13 +59,14 @@ export class Sources implements SourceList {
   }
 }
 
-async function sourceOf(options: SourceOptions): Promise<Source> {
+async function sourceOf(options: SourceOptions, listener: RunListener): Promise<Source> {
   if ('read' in options) return options;
   const { name, channel, url } = options;
+  const warn = (text: string): void => listener.warn(text, 'missing');
   if ('table' in options)
     return { name, channel, read: await (await import('./postgres.js')).outboxReader(url, options.table, channel) };
   if ('stream' in options)
-    return { name, channel, read: await (await import('./redis.js')).streamReader(url, options.stream) };
+    return { name, channel, read: await (await import('./redis.js')).streamReader(url, options.stream, warn) };
   return { name, channel, read: await (await import('./kafka.js')).topicReader(url, options.topic) };
 }
 
