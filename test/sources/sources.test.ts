@@ -262,3 +262,20 @@ test('a node without sources lists none, and loads nothing of them', async (t) =
   );
   for (const file of files) t.notRegex(await readFile(`dist/lib/${file}`, 'utf8'), /from '[^']*\/sources\//, file);
 });
+
+for (const [what, read, error] of [
+  ['is no generator', () => Promise.reject(new Error('never awaited')), /^read must be an async generator/],
+  [
+    'yields a list',
+    async function* () {
+      yield [{ id: '1', json: '1', position: 1 }];
+    },
+    /^read must yield objects/,
+  ],
+] as const) {
+  test(`the status says what to change if read ${what}`, async (t) => {
+    const node = await startNode(t, { sources: [{ name: 'own', channel: 'out', read: read as never }] });
+    warningsOf(node);
+    t.regex((await statusWhen(node, ({ state }) => state === 'retrying')).error!, error);
+  });
+}

@@ -71,7 +71,8 @@ export class ReadAhead {
       const abort = (): void => attempt.abort();
       signal.addEventListener('abort', abort);
       try {
-        for await (const batch of this.#source.read(this.#last.position, attempt.signal)) {
+        for await (const batch of checkIterable(this.#source.read(this.#last.position, attempt.signal))) {
+          if (!Array.isArray(batch?.entries)) throw new Error('read must yield objects such as { entries: [...] }');
           await this.#addBatch(batch);
           waitMs = FIRST_RETRY_DELAY_MS / 2;
         }
@@ -139,4 +140,11 @@ export class ReadAhead {
     this.#bytes += item.bytes;
     if (this.#items.push(item) === 1) this.#changes.emit('added');
   }
+}
+
+function checkIterable(batches: AsyncIterable<SourceBatch>): AsyncIterable<SourceBatch> {
+  if (Symbol.asyncIterator in Object(batches) || Symbol.iterator in Object(batches)) return batches;
+  // a promise that rejects later must not end the process
+  Promise.resolve(batches).catch(() => undefined);
+  throw new Error('read must be an async generator: write async *read, and yield the batches');
 }
