@@ -6,6 +6,7 @@
 import { warnUnheard } from '../wire/backlog.js';
 import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
+import { checkKeyOptions } from '../wire/key-fields.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
 import { connectionOptionsOf, itemOf, type PublisherOptions, type PublishOptions } from './options.js';
 import type { Platform } from './platform.js';
@@ -16,6 +17,19 @@ export interface OutgoingMessage extends PublishOptions {
   readonly channel: string;
   readonly data: unknown;
 }
+
+const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = [
+  'channel',
+  'data',
+  'id',
+  'keep',
+  'end',
+  'key',
+  'while',
+  'ifAbsent',
+  'replaces',
+  'echo',
+];
 
 /** How long to wait for the answer to `GET /v1/cluster`. */
 const TABLE_TIMEOUT_MS = 3_000;
@@ -84,6 +98,7 @@ export class Publisher {
 
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
   send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
+    checkKeyOptions(message, FIELD_NAMES);
     const item = itemOf(message.channel, message.data, message);
     this.#runtime.run((now) => this.#core.publish(item, done, now));
   }

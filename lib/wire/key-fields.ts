@@ -2,6 +2,7 @@
 import { HalodError } from './errors.js';
 import type { MessageKind } from './message-kind.js';
 import { checkId, checkKey } from './names.js';
+import { checkForTypos } from './nearest.js';
 
 export interface KeyFields {
   /** The message becomes the value of this key in the channel's state. Data `null` removes the key. */
@@ -15,6 +16,15 @@ export interface KeyFields {
 }
 
 export const KEY_FIELDS = ['key', 'while', 'ifAbsent', 'replaces'] as const;
+
+/**
+ * Refuses a misspelled key field among the options of a call, because ignoring `ifabsent` would overwrite a value. Typos of the
+ * other options are ignored, as programs written for earlier releases expect.
+ * @throws HalodError `bad-request`
+ */
+export function checkKeyOptions(options: object, known: readonly string[]): void {
+  checkForTypos('option', Object.keys(options), known, KEY_FIELDS);
+}
 
 /** Null if the message has none of the fields. @throws HalodError `bad-request`, `bad-id` */
 export function keyFieldsOf(

@@ -51,12 +51,12 @@ export function checkNames(kind: string, names: Iterable<string>, known: readonl
 
 /**
  * Refuses only those unknown names that are one slip away from a known one. Others are ignored, because callers and proxies add
- * their own, such as `_=123` against caches.
+ * their own, such as `_=123` against caches. `checked`: the names whose typos are refused, if not all.
  * @throws HalodError `bad-request`
  */
-export function checkForTypos(kind: string, names: Iterable<string>, known: readonly string[]): void {
+export function checkForTypos(kind: string, names: Iterable<string>, known: readonly string[], checked = known): void {
   for (const name of names) {
-    if (!known.includes(name) && known.some((meant) => isTypo(name, meant))) throw unknownName(kind, name, known);
+    if (!known.includes(name) && checked.some((meant) => isTypo(name, meant))) throw unknownName(kind, name, known);
   }
 }
 

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { publisher } from '../../lib/client/index.js';
 import { call, post, startCluster, startNode, TestSocket } from './running.js';
 
 const dataOf = ({ data }: { data: unknown }) => data;
@@ -91,4 +92,23 @@ test('values of any kind come back from --data after their messages have left th
     await node.close();
   }
   await rm(data, { recursive: true });
+});
+
+test('the embedded node and the publisher refuse misspelled key options, and ignore other names', async (t) => {
+  const node = await startNode(t);
+  const out = publisher(node.url);
+  t.teardown(() => out.close());
+  for (const sender of [node, out]) {
+    for (const [name, meant] of Object.entries({
+      ifabsent: 'ifAbsent',
+      replace: 'replaces',
+      Key: 'key',
+      whlie: 'while',
+    })) {
+      const message = new RegExp(`did you mean ${meant}\\?`);
+      await t.throwsAsync(sender.publish('room', 1, { [name]: 'a' }), { code: 'bad-request', message });
+    }
+    await sender.publish('room', 2, { trace: 'a' } as object);
+  }
+  t.deepEqual((await node.history('room')).messages.map(dataOf), [2, 2]);
 });

@@ -5,7 +5,7 @@ import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
 import { type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
-import { type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
+import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
 import { kindOf } from '../../wire/message-kind.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
@@ -25,6 +25,8 @@ export interface AppPublishOptions extends KeyFields {
   readonly end?: boolean | 'error';
 }
 
+const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 'toNode', 'end', ...KEY_FIELDS];
+
 /** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
 export const ID_BYTES = 8;
 const RETRY_FOR_MS = 30_000;
@@ -38,6 +40,7 @@ export type Draft = Omit<AppendRequest, 'done' | 'firstTriedAt'>;
 export function draftOf(channel: string, data: unknown, options: AppPublishOptions): Draft {
   const { id, as = '', toNode } = options;
   checkChannel(channel);
+  checkKeyOptions(options, OPTION_NAMES);
   if (id !== undefined) checkId(id);
   const user = checkUser(as);
   const kind = kindOf(options);
