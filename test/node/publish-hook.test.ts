@@ -142,7 +142,11 @@ test('one message goes to many channels, each with a result of its own', async (
     body.results.map((result: { id?: string; error?: { code: string } }) => result.id ?? result.error!.code),
     ['one', 'ended', 'bad-channel', 'one'],
   );
-  t.like(await node.publishToMany(['b', 'ended'], 2), [{ channel: 'b' }, { error: { code: 'ended' } }]);
+  t.like(await node.publishToMany(['', 'b', 'ended'], 2), [
+    { error: { code: 'bad-channel' } },
+    { channel: 'b' },
+    { error: { code: 'ended' } },
+  ]);
   t.deepEqual([await stored(node, 'a'), await stored(node, 'b')], [[1], [1, 2]]);
   t.is((await post(node, '/v1/publish', { channels: ['a'], channel: 'b', data: 1 })).status, 400);
 });

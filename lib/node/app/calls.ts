@@ -95,7 +95,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return publish(this.context, draft);
   }
 
-  /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if it is not valid */
+  /** One message to many channels. Resolves with a result or an `error` for each. @throws HalodError if the message is not valid */
   async publishToMany(
     channels: readonly string[],
     data: unknown,
@@ -103,14 +103,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   ): Promise<PublishOutcome[]> {
     if (!Array.isArray(channels)) throw new HalodError('bad-request', 'channels must be a list of names');
     checkMessageCount(channels.length);
-    for (const channel of channels) checkChannel(channel);
     if (channels.length === 0) return [];
-    const draft = draftOf(channels[0]!, data, options);
-    const drafts = channels.map((channel) => ({ ...draft, channel }));
+    // each channel is checked by itself, so that a bad name fails alone
+    const draft = draftOf('any', data, options);
+    const names = [...channels];
     await this.#ready;
-    return Promise.all(
-      drafts.map((each) => publish(this.context, each).catch((error: HalodError) => ({ error: error.toBody() }))),
-    );
+    const publishTo = async (channel: string): Promise<PublishedResult> => {
+      checkChannel(channel);
+      return publish(this.context, { ...draft, channel });
+    };
+    return Promise.all(names.map((name) => publishTo(name).catch((error: HalodError) => ({ error: error.toBody() }))));
   }
 
   /**
