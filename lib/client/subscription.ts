@@ -10,7 +10,6 @@ import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import { type ChannelReader, positionBefore } from './core/reader.js';
-import { withEdit } from './edits.js';
 import { Emitter, type Listener } from './emitter.js';
 import type { KeyOptions, PresenceState, PublishOptions } from './options.js';
 
@@ -264,10 +263,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   #onEdit(edit: WireMessage<T>): void {
     if (!this.#isNewVersion(edit)) return;
-    // the application cannot apply the edit to a message that it has not read yet
-    for (const { items } of this.#backlogs) {
-      for (const item of items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
-    }
+    for (const backlog of this.#backlogs) backlog.applyEdit(edit);
     this.emit('edited', edit);
   }
 

@@ -3,6 +3,7 @@
  * queue is full the subscription adds no more, and later it reads the rest from the history.
  */
 import type { After, GapReason, WireMessage } from './client.js';
+import { withEdit } from './edits.js';
 import { HalodError } from './errors.js';
 
 /** A subscription pauses once the messages that wait for an iterator take this much memory, and continues at a quarter of it. */
@@ -81,6 +82,11 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
     this.#sizes = this.#sizes.filter((_, i) => isKept[i]);
     this.#bytes = this.#sizes.reduce((sum, size) => sum + size, 0);
     if (this.hasRoom) this.#parent.onRoom();
+  }
+
+  /** The application cannot apply an edit to a message that it has not read yet. */
+  applyEdit(edit: WireMessage<T>): void {
+    for (const item of this.#items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
   }
 
   /** The iterator still returns the remaining items. Then it ends, or fails with `error`. */

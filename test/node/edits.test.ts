@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { publisher } from '../../lib/client/index.js';
-import { call, post, startCluster, startNode, TestSocket } from './running.js';
+import { call, post, startCluster, startNode, TestSocket, until } from './running.js';
 
 const dataOf = ({ data }: { data: unknown }) => data;
 
@@ -111,4 +111,28 @@ test('the embedded node and the publisher refuse misspelled key options, and ign
     await sender.publish('room', 2, { trace: 'a' } as object);
   }
   t.deepEqual((await node.history('room')).messages.map(dataOf), [2, 2]);
+});
+
+test('a subscription of the node gets an edit as `edited`, and the removal of a key as a message with null', async (t) => {
+  const node = await startNode(t);
+  const { id } = await node.publish('room', 'helo');
+  await node.publish('room', 'hello', { replaces: id });
+  await node.publish('room', 1, { key: 'a' });
+  await node.publish('room', null, { key: 'a' });
+  await node.publish('room', null, { end: true });
+  const heard: unknown[] = [];
+  node
+    .subscribe('room', { after: 'start' })
+    .on('message', ({ key, data }) => heard.push([key, data]))
+    .on('edited', (edit) => heard.push(['edited', edit.id, edit.data]));
+  await until(() => heard.length === 4);
+  t.deepEqual(heard, [
+    [undefined, 'helo'],
+    ['edited', id, 'hello'],
+    ['a', 1],
+    ['a', null],
+  ]);
+  const looped: unknown[] = [];
+  for await (const { data } of node.subscribe('room', { after: 'start' })) looped.push(data);
+  t.deepEqual(looped, ['hello', 1, null]);
 });

@@ -14,7 +14,10 @@ import type { NodeContext } from '../node-context.js';
 import { AppSession } from './app-session.js';
 
 export interface AppSubscriptionEvents<T = unknown> {
+  /** A message with a `key` and the data `null` is the removal of that key. */
   message: [message: WireMessage<T>];
+  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  edited: [edit: WireMessage<T>];
   /** The message with this `id` was deleted or, if it is null, all messages until now. */
   deleted: [deleted: { readonly id: string | null; readonly position: string }];
   /** Messages are missing here, because they are no longer kept. If there is no listener, loops throw the error `gap` instead. */
@@ -162,7 +165,8 @@ export class AppSubscription<T = unknown>
     const message = wireMessageOf(entry) as WireMessage<T>;
     const before = this.#after;
     this.#after = positionAfter(entry);
-    if (hasContent(message)) {
+    if (hasContent(message) && message.replaces !== undefined) this.#onEdit({ ...message, id: message.replaces });
+    else if (hasContent(message)) {
       this.#enqueue({ message, before });
       this.emit('message', message);
     }
@@ -173,6 +177,11 @@ export class AppSubscription<T = unknown>
     }
     if (message.end === 'error') this.#fail(new HalodError('aborted', String(message.data)));
     else if (message.end === true) this.close();
+  }
+
+  #onEdit(edit: WireMessage<T>): void {
+    for (const backlog of this.#backlogs) backlog.applyEdit(edit);
+    this.emit('edited', edit);
   }
 
   #onControl(message: ServerMessage): void {
