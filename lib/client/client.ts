@@ -3,6 +3,7 @@
 import { startWithLast } from '../wire/after.js';
 import { gapError, warnUnheard } from '../wire/backlog.js';
 import type { After, PublishedResult, WireMessage } from '../wire/client.js';
+import { withEdit } from '../wire/edits.js';
 import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
@@ -37,6 +38,8 @@ import { loaderOf, TransportSelector } from './transports/transport-selector.js'
 export interface ClientEvents<T = unknown> {
   /** A message in the user's own channel, `@<user>`. */
   message: WireMessage<T>;
+  /** A message in the user's own channel was edited, as for a subscription. */
+  edited: WireMessage<T>;
   state: ClientState;
   /** A gap in any channel. */
   gap: ClientGap;
@@ -248,12 +251,12 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #deliver(channel: string, message: WireMessage): void {
     const shared = this.#channels.get(channel);
-    if (
-      this.#core.readers.get(channel)?.isOwn &&
-      !message.delete &&
-      !message.replaces &&
-      this.#isForApplication(message)
-    ) {
+    const isOwn = this.#core.readers.get(channel)?.isOwn && !message.delete && this.#isForApplication(message);
+    if (isOwn && message.replaces) {
+      const edit = { ...message, id: message.replaces } as WireMessage<T>;
+      this.#unheard = this.#unheard?.map((unheard) => withEdit(unheard, edit));
+      this.emit('edited', edit);
+    } else if (isOwn) {
       this.#hasOwnPlace = true;
       this.emit('message', message as WireMessage<T>);
       // an application that reads the channel through a subscription, or not at all, never adds a listener

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { publisher } from '../../lib/client/index.js';
+import { connect, publisher } from '../../lib/client/index.js';
 import { call, post, startCluster, startNode, TestSocket, until } from './running.js';
 
 const dataOf = ({ data }: { data: unknown }) => data;
@@ -135,4 +135,14 @@ test('a subscription of the node gets an edit as `edited`, and the removal of a 
   const looped: unknown[] = [];
   for await (const { data } of node.subscribe('room', { after: 'start' })) looped.push(data);
   t.deepEqual(looped, ['hello', 1, null]);
+});
+
+test("an edit in the user's own channel is the client's event `edited`, and changes a message that waits for a listener", async (t) => {
+  const node = await startNode(t);
+  const { id } = await node.publish('@ann', 'helo');
+  await node.publish('@ann', 'hello', { replaces: id });
+  const client = connect(node.url, { user: 'ann', after: 'start' });
+  t.teardown(() => client.close());
+  t.like(await new Promise((resolve) => client.on('edited', resolve)), { id, data: 'hello' });
+  t.like(await new Promise((resolve) => client.on('message', resolve)), { id, data: 'hello' });
 });
