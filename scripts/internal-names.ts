@@ -21,7 +21,7 @@ const PLATFORM = filesIn('node_modules/typescript/lib').filter((file) => /lib\.(
 const ALSO_INTERNAL = `advance allow avoid avoids chars check conn connections core covers deliver disconnect drop emit emitGap expire fail
   finish flush greeting handle hasListener isActive item items loading main manager merge obstacle onDeleted onGap onMembers onState
   onSubscribed own phase pick publishes reader readers redirects refusal resend restart run sender started stop tick timeouts
-  tries unanswered waitForRoom window`;
+  tries unanswered waitForRoom window endSubscription isForApplication listensToGaps onActive onFull stopReading`;
 const COMMENT = /\/\*[\s\S]*?\*\//g;
 /** The declaration of a member of a class, an interface or a constant. */
 const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )*)\w+(?=\??(?:[(:<]| =))/gm;
