@@ -1,12 +1,11 @@
 /** Publishes the messages of one frame or request. Each is checked and stored separately, and all are answered together. */
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
-import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 import type { Work } from '../slices.js';
 import type { AppendRequest, AppendResult } from '../types.js';
-import { checkMayEnd, senderOf } from './grants.js';
+import { checkMayEnd, publishForbidden, senderOf } from './grants.js';
 import type { Grants } from './types.js';
 
 export interface BatchPorts {
@@ -59,7 +58,7 @@ class Batch {
       if (item.error !== undefined) throw item.error;
       checkChannel(item.channel);
       if (item.id !== undefined) checkId(item.id);
-      if (!ports.mayPublish(item.channel)) throw plainError('forbidden');
+      if (!ports.mayPublish(item.channel)) throw publishForbidden(ports.user, ports.grants);
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);
       const done = (result: AppendResult): void => this.#set(index, outcomeOf(result, item.channel));
