@@ -121,6 +121,11 @@ export function mergePositions(a: Position, b: Position): Position {
   return shortened(merged);
 }
 
+/** Leaves out the original names of the logs that a gap with this position reports as lost. */
+export function withoutLost(position: Position, afterGap: Position): Position {
+  return new Map([...position].filter(([log]) => !afterGap.has(lostName(log))));
+}
+
 /** Whether a reader at `a` has everything that a reader at `b` has. */
 export function coversPosition(a: Position, b: Position): boolean {
   for (const [log, s] of b) if (readUpTo(a, log) < s) return false;

@@ -258,3 +258,66 @@ test('old removals are forgotten, and with the last one the channel', (t) => {
   cluster.run(120_000);
   t.is(cluster.nodes[0]!.core.channels.store.bytes, 0);
 });
+
+for (const [what, isPartial, ageMs] of [
+  ['all of a lost log', false, 3_600_000],
+  ['a part of a lost log', true, 3_600_000],
+  ['a lost log with only kept values', false, 1_000],
+] as const) {
+  test(`when ${what} comes back, readers load the state again, and other channels have no new gap`, (t) => {
+    const cluster = new Cluster(3, { history: { messages: 10, bytes: 1_000_000, ageMs }, copies: 1, acks: 1 });
+    const [first, second, lost] = cluster.nodes as [TestNode, TestNode, TestNode];
+    const names = Array.from({ length: 60 }, (_, i) => `room${i}`).filter((name) => cluster.ownerOf(name) === lost);
+    const readers = names.flatMap((channel, i) =>
+      [first, second].map((node) => {
+        const { sink, session } = cluster.connect(node, '', { relay: true });
+        session.onMessage({ type: 'subscribe', channel, after: 'now' }, cluster.now);
+        return { channel, sink, hasKeys: i % 3 > 0 };
+      }),
+    );
+    const write = (key: string): void => {
+      cluster.run(100);
+      for (const [i, name] of names.entries())
+        cluster.publish(first, name, 1, key, undefined, i % 3 > 0 ? { key } : {});
+      cluster.run(ageMs > 1_000 ? 100 : 15_000);
+    };
+    const newGaps = (): number[] =>
+      readers.map(({ sink }) => sink.sent.splice(0).filter(({ type }) => type === 'gap').length);
+    write('a');
+    write('b');
+    const backup = Array.from(lost.core.channels.backup(), (record) => Buffer.from(record));
+    if (isPartial) write('c');
+    cluster.kill(lost);
+    cluster.run(20_000);
+    const afterLoss = readers.map(({ sink }) => sink.ofType('gap').at(-1)!.position);
+    t.true(newGaps().every((count) => count > 0));
+
+    cluster.add(backup);
+    cluster.run(15_000);
+    t.deepEqual(
+      newGaps().map((count) => count > 0),
+      readers.map(({ hasKeys }) => hasKeys),
+    );
+    for (const { channel, sink, hasKeys } of readers) {
+      t.deepEqual(cluster.state(first, channel), hasKeys ? { a: 1, b: 1 } : {});
+      t.is(sink.entries.length, isPartial ? 3 : 2);
+    }
+    for (const [i, { channel, hasKeys }] of readers.entries()) {
+      const { sink, session } = cluster.connect(first, '', { relay: true });
+      session.onMessage({ type: 'subscribe', channel, after: afterLoss[i]! }, cluster.now);
+      cluster.run(100);
+      t.deepEqual([sink.ofType('gap').length, sink.entries], [hasKeys ? 1 : 0, []], 'a reader that was away meanwhile');
+      const again = cluster.connect(first, '', { relay: true });
+      const after = sink.ofType('gap')[0]?.position ?? afterLoss[i]!;
+      again.session.onMessage({ type: 'subscribe', channel, after }, cluster.now);
+      cluster.run(100);
+      t.deepEqual(again.sink.ofType('gap'), [], 'it gets that gap only once');
+    }
+    cluster.add();
+    cluster.run(3_000);
+    t.true(
+      newGaps().every((count) => count === 0),
+      'another owner brings no further gap',
+    );
+  });
+}

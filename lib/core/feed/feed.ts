@@ -7,7 +7,7 @@ import { ephemeralEntry, idToDelete } from '../../wire/entry.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
-import { mergePositions, type Position, shortened } from '../../wire/position.js';
+import { mergePositions, type Position, shortened, withoutLost } from '../../wire/position.js';
 import type { Entry, Gap } from '../types.js';
 import type { FeedReader } from './reader.js';
 
@@ -50,6 +50,8 @@ export class Feed {
   #cursor = EMPTY_CURSOR;
   #liveReaders: FeedReader[] = [];
   #laggingReaders: Set<FeedReader> | null = null;
+  /** Live readers that have skipped values of a lost log that is back. */
+  #outdatedReaders: Set<FeedReader> | null = null;
 
   constructor(channel: string, slot: Slot) {
     this.channel = channel;
@@ -135,7 +137,26 @@ export class Feed {
     for (let i = 0; i < liveReaders.length; i++) {
       const reader = liveReaders[i]!;
       if (reader.ahead === null) reader.onEntry(entry);
-      else reader.onEntryWhileAhead(entry);
+      else this.#deliverWhileAhead(reader, entry);
+    }
+  }
+
+  #deliverWhileAhead(reader: FeedReader, entry: Entry): void {
+    if (reader.skipsLostValue(entry)) {
+      this.#outdatedReaders ??= new Set();
+      this.#outdatedReaders.add(reader);
+    }
+    reader.onEntryWhileAhead(entry);
+  }
+
+  /** Call it after a batch of entries. Readers that have skipped values get one gap, so that they load the state again. */
+  endBatch(): void {
+    const readers = this.#outdatedReaders;
+    if (readers === null) return;
+    this.#outdatedReaders = null;
+    for (const reader of readers) {
+      const position = mergePositions(new Map(this.#cursor), reader.ahead ?? EMPTY_CURSOR);
+      if (reader.state === 'live') reader.onGap({ reason: 'lost', position });
     }
   }
 
@@ -159,6 +180,7 @@ export class Feed {
   }
 
   deliverGap(gap: Gap): void {
+    this.cursor = withoutLost(this.#cursor, gap.position);
     this.advanceTo(gap.position);
     for (const reader of this.#liveReaders) {
       const { ahead } = reader;

@@ -14,6 +14,7 @@ import {
   mergePositions,
   type Position,
   parsePosition,
+  withoutLost,
 } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
@@ -121,6 +122,7 @@ export class Feeds {
     const feed = this.#feeds.get(channel);
     if (feed === undefined || feed.upstream.kind !== 'local') return;
     for (let i = 0; i < entries.length; i++) feed.deliver(entries[i]!);
+    feed.endBatch();
     if (feed.laggingReaders.size > 0) this.#catchUpAll(feed, now);
   }
 
@@ -181,7 +183,7 @@ export class Feeds {
           return this.#retryLater(feed, now, FEED_TIMES.retryMs);
         upstream.received += m.entries.length;
         for (let i = 0; i < m.entries.length; i++) this.#deliver(feed, m.entries[i]!);
-        return;
+        return feed.endBatch();
       case 'feed-gap':
         return feed.deliverGap({ reason: m.reason, position: parsePosition(m.position) });
       case 'feed-position':
@@ -366,7 +368,8 @@ export class Feeds {
     this.#confirmStartByRead(feed, reader, result, now);
     if (result.gap !== null) reader.onGap(result.gap);
     const had: Position = typeof reader.after === 'string' ? EMPTY_POSITION : reader.after;
-    for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(had, result.entries[i]!);
+    const stillHas = result.gap === null ? had : withoutLost(had, result.gap.position);
+    for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(stillHas, result.entries[i]!);
     // after a gap only the read's position counts: the reader's own would report lost logs again
     reader.after = result.gap === null ? mergePositions(had, result.position) : result.position;
     // or the peer would ask the next owner for the skipped entries, and get a gap once they are removed

@@ -57,6 +57,11 @@ export abstract class FeedReader {
   abstract onGap(gap: Gap): void;
   abstract onPosition(position: Position): void;
 
+  /** Whether the entry has a key, and the reader skips it because it had it before its log was lost. */
+  skipsLostValue({ key, logId, s }: Entry): boolean {
+    return key !== undefined && s <= (this.ahead?.get(lostName(logId)) ?? 0);
+  }
+
   /** An entry for a live reader that is ahead of its feed in some log. */
   onEntryWhileAhead(entry: Entry): void {
     const ahead = this.ahead!;

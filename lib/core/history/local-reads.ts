@@ -182,7 +182,7 @@ export class LocalReads {
     if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
     const from = after === 'start' ? EMPTY_POSITION : after;
     const slot = this.#slotOf(name);
-    const check = this.#lostLogs.check(channel, slot, from, now);
+    const check = this.#lostLogs.check(name, slot, from, now);
     if (check.mustWait) return { gap: null, entries: [], position: from, complete: true, isSearching: true };
     const { position, isSearching } = check;
     let reason = check.reason ?? this.#skipRemoved(channel, slot, position);

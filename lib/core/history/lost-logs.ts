@@ -1,7 +1,8 @@
 /**
  * Finds out whether a reader's position names entries that are lost. If this node does not know a log, or has less of
  * it than the reader, it first asks every live node and gives them time to send it. A log that was reported as lost stays in the
- * reader's position, under another name. So if it turns up again, the reader does not get its messages twice.
+ * reader's position, under another name. So if it turns up again, the reader does not get its messages twice. In a channel
+ * with keys it gets another gap then, because the state that it loaded after the first one lacks the values in that log.
  */
 import type { GapReason } from '../../wire/client.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
@@ -56,7 +57,9 @@ export class LostLogs {
   }
 
   /** `from`: the reader's position. */
-  check(channel: Channel | undefined, slot: Slot, from: Position, now: number): PositionCheck {
+  check(name: string, slot: Slot, from: Position, now: number): PositionCheck {
+    const channel = this.#store.channel(name);
+    const hasKeys = this.#store.keys.of(name) !== undefined;
     const position = new Map<LogId, number>();
     // old logs that the position does not name, because the reader has read them
     for (const { log, deliveredUpTo } of channel?.parts ?? [])
@@ -67,9 +70,9 @@ export class LostLogs {
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
-        const isBack = log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
-        const name = isBack ? originalName(id) : id;
-        position.set(name, Math.max(s, from.get(name) ?? 0));
+        const isBack = !hasKeys && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
+        const named = isBack ? originalName(id) : id;
+        position.set(named, Math.max(s, from.get(named) ?? 0));
         continue;
       }
       position.set(id, Math.max(s, position.get(id) ?? 0));
@@ -87,6 +90,8 @@ export class LostLogs {
           mustWait ||= now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS;
           continue;
         }
+        // `#addReturned` has named the log again, with a gap
+        if (hasKeys && part === undefined && from.has(lostName(id))) continue;
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
       } else {
@@ -100,9 +105,28 @@ export class LostLogs {
         reason = end < 0 ? 'unknown' : 'lost';
       }
       position.delete(id);
-      position.set(lostName(id), s);
+      position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
+    if (hasKeys && this.#addReturned(channel, slot, position)) reason ??= 'lost';
     return { position, reason, isSearching, mustWait };
+  }
+
+  /**
+   * Adds to the position, under its original name, as much of each lost log as is back. That may be only a part, as from a
+   * backup. Returns whether it is more than the position named.
+   */
+  #addReturned(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
+    let hasAdded = false;
+    for (const [id, s] of [...position]) {
+      const log = isLostName(id) ? this.#store.log(slot, originalName(id)) : undefined;
+      if (log === undefined) continue;
+      // if the channel has no entries in the log any more, its values are kept ones
+      const backUpTo = Math.min(s, channel?.findPart(log)?.deliveredUpTo ?? log.end);
+      if (backUpTo <= readUpTo(position, log.id)) continue;
+      position.set(log.id, backUpTo);
+      hasAdded = true;
+    }
+    return hasAdded;
   }
 
   /** True once every live node has said what it holds and had time to send it, or took too long. Starts the search if needed. */
