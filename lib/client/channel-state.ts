@@ -4,6 +4,7 @@
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
+import { entryOfPosition } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
 import { notUpgraded } from './core/publish-sender.js';
@@ -96,7 +97,9 @@ export class ChannelState {
   /** Returns whether a value has changed. */
   #apply(message: WireMessage): boolean {
     if (message.delete) {
-      const deleted = [...this.#newest.values()].filter(({ id }) => id === message.data);
+      const deleted = [...this.#newest.values()].filter(
+        (value) => value.id === message.data && isBefore(value, message),
+      );
       for (const value of deleted) this.#apply({ ...value, data: null });
       return deleted.length > 0;
     }
@@ -117,4 +120,9 @@ export class ChannelState {
   #announce(): void {
     for (const subscription of this.#subscriptions) subscription.onState();
   }
+}
+
+/** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */
+function isBefore(value: WireMessage, deletion: WireMessage): boolean {
+  return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
 }

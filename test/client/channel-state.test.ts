@@ -132,3 +132,12 @@ test('a key or an edit is never sent to an older node, which would take it for a
     ['3'],
   );
 });
+
+test('a deletion from the backlog leaves a newer value with the same id alone', async (t) => {
+  const { channel, room, requests } = await subscribe();
+  const values = [numbered(1, { key: 'old', id: 'x', time: 5 }), numbered(3, { key: 'next', id: 'x', time: 5 })];
+  requests.shift()!.answer({ messages: [...values, numbered(4, { key: 'later', id: 'x', time: 6 })] });
+  await settle();
+  channel.deliver({ ...message('room', 'd', `${L1}.2`), delete: true, data: 'x', time: 5 });
+  t.deepEqual([...room.state.keys()], ['next', 'later']);
+});
