@@ -270,7 +270,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   #isForApplication(message: WireMessage): boolean {
-    return !isRemoval(message) && !(this.#unechoed.size > 0 && this.#unechoed.has(`${message.id}\n${message.channel}`));
+    // ids are unique only for each user
+    return (
+      !isRemoval(message) &&
+      !(this.#unechoed.size && this.#unechoed.has(`${message.id}\n${message.channel}`) && message.user === this.user)
+    );
   }
 
   #onGap(gap: ClientGap, before: After): void {
@@ -290,7 +294,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       this.#runtime.stop();
     }
     const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
-    if (state.state === 'closed' && state.error !== undefined && !isHeard) warnUnheard(asError(state.error));
+    if (state.state === 'closed' && state.error && !isHeard) warnUnheard(asError(state.error));
     this.#settleReadyWaiters();
   }
 
@@ -312,7 +316,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   #onSubscriptionEnd(channel: string, error: ErrorBody | undefined): void {
     const shared = this.#channels.get(channel);
-    const failure = error === undefined ? undefined : asError(error);
+    const failure = error && asError(error);
     const isOpen = this.state.state !== 'closed';
     if (shared !== undefined) {
       this.#channels.delete(channel);
@@ -321,7 +325,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       const hasChannelEnded = isOpen && (error === undefined || error.code === 'aborted');
       shared.end(failure, hasChannelEnded, !isOpen || this.hasListener('error'));
     }
-    if (isOpen && failure !== undefined) this.emit('error', failure);
+    if (isOpen && failure) this.emit('error', failure);
     this.#settleReadyWaiters();
   }
 
@@ -329,7 +333,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   #settleReadyWaiters(): void {
     const { state } = this;
     if (state.state === 'closed') {
-      const error = state.error === undefined ? new HalodError('bad-request', state.reason) : asError(state.error);
+      const error = state.error ? asError(state.error) : new HalodError('bad-request', state.reason);
       for (const { reject } of this.#readyWaiters.splice(0)) reject(error);
     } else if (this.#core.isFullySubscribed && [...this.#channels.values()].every(({ isActive }) => isActive)) {
       for (const { resolve } of this.#readyWaiters.splice(0)) resolve();

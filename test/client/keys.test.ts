@@ -186,3 +186,15 @@ test('a key that is not a name is refused', async (t) => {
     await t.throwsAsync(room.set(key as string, 1), { code: 'bad-request', message: /a key must be/ });
   await t.throwsAsync(room.publish(1, { ifAbsent: true }), { code: 'bad-request', message: /ifAbsent/ });
 });
+
+test("`echo: false` does not hide another user's message with the same id", async (t) => {
+  const { join } = await start(t);
+  const [ann, bob] = [join('ann'), join('bob')];
+  const events = eventsOf(ann.subscribe('room'));
+  await ann.ready();
+  await ann.publish('room', 'own', { id: '1', echo: false });
+  await bob.publish('room', 'other', { id: '1' });
+  await bob.publish('room', 'end');
+  await until('the last message', () => events.includes('message end'));
+  t.deepEqual(events, ['message other', 'message end']);
+});
