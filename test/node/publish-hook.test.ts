@@ -92,6 +92,23 @@ test('a schema checks and converts data, but not the removal of a key, and the h
   await t.throwsAsync(createNode({ channels: { room: { schema: {} as never } } }), { message: /Standard Schema/ });
 });
 
+test('the schema and the hook see all data that readers get as a message', async (t) => {
+  const seen: unknown[] = [];
+  const validate = (value: unknown) => (typeof value === 'string' ? { value } : { issues: [{ message: 'no text' }] });
+  const node = await createNode({
+    port: 0,
+    channels: { '*': { schema: { '~standard': { validate } } } },
+    onPublish: (_who, _channel, data, { keep }) => void seen.push([data, keep]),
+  });
+  t.teardown(() => node.close({ drain: false }));
+  const client = clientOf(t, [node.url]);
+  t.is(await outcomeOf(client.publish('room', null, { key: 'a', keep: false })), 'refused: no text');
+  t.is(await outcomeOf(client.publish('room', 1, { end: true, id: 'one' })), 'refused: no text');
+  await client.publish('room', 'bye', { end: true });
+  await client.publish('other', null, { end: true });
+  t.deepEqual(seen, [['bye', true]]);
+});
+
 test('--publish-url asks a server, and the client tries again if that server fails', async (t) => {
   const answers: [number, string][] = [
     [200, 'OK'],

@@ -11,7 +11,6 @@ import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { type Fields, parseMessages, TOO_DEEP, tooDeep } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
-import { isEnd } from '../../wire/message-kind.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
 import type { OnPublish, Who } from '../embedding.js';
@@ -96,9 +95,8 @@ export class PublishHook {
         const user = senderOf(item, sender.user, sender.grants);
         if ((item.seq ?? 0) > (holes.get(sequence) ?? Number.POSITIVE_INFINITY)) throw plainError('order');
         const orEarlier = (error: unknown): Promise<PublishItem> => this.#earlierAttempt(item, user, error);
-        checked.push(
-          isEnd(item.kind) ? item : await this.#ask({ ...who, user: item.as ?? who.user }, item).catch(orEarlier),
-        );
+        const onlyEnds = item.kind === 'failure' || (item.kind === 'end' && item.data === 'null');
+        checked.push(onlyEnds ? item : await this.#ask({ ...who, user: item.as ?? who.user }, item).catch(orEarlier));
       } catch (error) {
         if (!(error instanceof HalodError)) throw error;
         if (item.seq !== undefined && !holes.has(sequence)) holes.set(sequence, item.seq);
@@ -116,9 +114,10 @@ export class PublishHook {
     const schema = this.#rules.find(([pattern]) => matches(pattern, channel))?.[1];
     const decide = async (): Promise<unknown> => {
       const data: unknown = typeof item.data === 'string' ? JSON.parse(item.data) : item.data;
-      const isRemoval = key !== undefined && data === null;
+      const keep = item.kind !== 'ephemeral';
+      const isRemoval = key !== undefined && keep && data === null;
       const valid = schema === undefined || isRemoval ? undefined : await validate(schema, data);
-      const about = { id, key, replaces, keep: item.kind === undefined };
+      const about = { id, key, replaces, keep };
       const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
       // any other data would give the key a value, while the client is told that it was removed
@@ -144,11 +143,12 @@ export class PublishHook {
    */
   async #earlierAttempt(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
     const { channel, id, publisher = '', seq = 0, ageMs = 0 } = item;
-    const mayBeRetry = item.kind === undefined && (seq > 0 ? ageMs > 0 : id !== undefined);
+    const mayBeRetry = item.kind !== 'ephemeral' && (seq > 0 ? ageMs > 0 : id !== undefined);
     if (!mayBeRetry || error instanceof NoAnswer) throw error;
     const edit = { data: 'null', replaces: this.#ports.newId() };
     const result = await this.#ports.publish({ channel, user, explicitId: id ?? '', publisher, seq, ...edit }, ageMs);
-    if (result.ok) return { ...item, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
+    const { kind: _, ...plain } = item;
+    if (result.ok) return { ...plain, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
     const failure = new NoAnswer(result.code, result.message);
     throw failure.retry && failure.code !== 'order' ? failure : error;
   }
