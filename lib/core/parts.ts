@@ -156,7 +156,7 @@ export class Parts {
   #createNetwork(): PeerNetwork {
     return new PeerNetwork(this.clock, {
       urlOf: (peer) => this.membership.get(peer)?.record.url,
-      livePeers: () => this.directory.liveNodes().filter((id) => id !== this.#options.membership.id),
+      mayReturn: (peer) => (this.membership.get(peer)?.state ?? 'left') !== 'left',
       viewDigest: () => this.membership.digest(),
       iteration: () => this.placement.table.iteration,
       load: (now) => this.#loadMessage(now),
@@ -211,9 +211,10 @@ export class Parts {
       random: ports.random,
       onViewChange: () => this.#core.viewChanged(),
       onSuperseded: (generation) => ports.onSuperseded(generation),
-      onTransition: (id, from, to, _record, because) => {
+      onTransition: (id, from, to, record, because) => {
         ports.onEvent({ type: 'member', id, from, to, because });
         if (to === 'forgotten') this.network.forget(id);
+        else this.network.onMemberRelease(id, record.version);
         if (from === undefined) this.network.onNewMember(id);
       },
     });

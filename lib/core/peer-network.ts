@@ -11,12 +11,14 @@ import type { ClusterClock } from './clock.js';
 import { PeerOutbox } from './peer-outbox.js';
 
 export const REPORT_INTERVAL_MS = 2_000;
+/** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
+const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
 
 export interface PeerNetworkPorts {
   /** undefined if the peer is not a member, or not yet. */
   urlOf(peer: NodeId): string | undefined;
-  /** The other members that are alive or suspected. */
-  livePeers(): readonly NodeId[];
+  /** Whether the peer is a member that has not left. One that has failed may come back. */
+  mayReturn(peer: NodeId): boolean;
   /** Digest of this node's view of the members. */
   viewDigest(): string;
   iteration(): string;
@@ -34,7 +36,7 @@ export class PeerNetwork {
   readonly #unreachable = new Set<NodeId>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
-  /** Peers whose latest link had a wire version below `WIRE_WITH_KEYS`. */
+  /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
   readonly #oldPeers = new Set<NodeId>();
   /** New members, which need this node's time again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
@@ -53,10 +55,10 @@ export class PeerNetwork {
     return this.#unreachable;
   }
 
-  /** Whether a linked node, or a live member whose link is down, speaks a version of the protocol without keys and edits. */
+  /** Whether a linked node, or a member that may link again, speaks a version of the protocol without keys and edits. */
   get hasOldPeer(): boolean {
     if (this.#oldPeers.size === 0) return false;
-    return [...this.#linked, ...this.#ports.livePeers()].some((peer) => this.#oldPeers.has(peer));
+    return [...this.#oldPeers].some((peer) => this.#linked.has(peer) || this.#ports.mayReturn(peer));
   }
 
   onLinkUp(peer: NodeId, wire: number, now: number): void {
@@ -80,6 +82,13 @@ export class PeerNetwork {
   /** Clocks are compared immediately, so that a node with a wrong date does not store messages with that date. */
   onNewMember(peer: NodeId): void {
     this.#newMembers.add(peer);
+  }
+
+  /** A member may fail before this node has ever had a link with it. */
+  onMemberRelease(peer: NodeId, release: string): void {
+    if (this.#linked.has(peer)) return;
+    if (release === RELEASE_WITHOUT_KEYS) this.#oldPeers.add(peer);
+    else this.#oldPeers.delete(peer);
   }
 
   onFrame(peer: NodeId): void {

@@ -221,8 +221,10 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
 /** Says which setting differs, so that an operator knows what to change; null if the two nodes can work together. */
 export function compareSettings(own: ClusterSettings, theirs: ClusterSettings): Refusal | null {
   if (theirs.wire < own.oldestWire || own.wire < theirs.oldestWire) {
+    const isForKeys = Math.max(own.wire, theirs.wire) === WIRE_WITH_KEYS && Math.min(own.wire, theirs.wire) > 0;
+    const advice = isForKeys ? 'keys in use need the newer release' : 'upgrade one release at a time';
     const say = (here: ClusterSettings, there: ClusterSettings): string =>
-      `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; upgrade one release at a time`;
+      `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; ${advice}`;
     return { code: 'differs', text: say(own, theirs), textForPeer: say(theirs, own) };
   }
   for (const name of ['cluster', 'slots', 'copies', 'acks', 'table'] as const) {

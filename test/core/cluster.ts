@@ -91,6 +91,7 @@ export class TestCluster {
       channels?: Partial<ChannelsOptions>;
       slots?: number;
       weight?: number;
+      release?: string;
       sessionsPerSecond?: number;
       clientsMax?: number;
       scaling?: ScalingOptions;
@@ -112,7 +113,7 @@ export class TestCluster {
           url,
           weight: options.weight ?? 1,
           zone: '',
-          version: '0',
+          version: options.release ?? '0',
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
           timing: TIMINGS.local,
         },

@@ -5,16 +5,32 @@ import type { NodeId } from '../../lib/wire/ids.js';
 
 const [A, B] = ['a' as NodeId, 'b' as NodeId];
 
-test('a member counts as old for as long as its latest link was of the older version', (t) => {
-  const network = new PeerNetwork(new ClusterClock(() => 0), {
+function networkOf(mayReturn: (peer: NodeId) => boolean): PeerNetwork {
+  return new PeerNetwork(new ClusterClock(() => 0), {
     urlOf: (peer) => `http://${peer}`,
-    livePeers: () => [A, B],
+    mayReturn,
     viewDigest: () => '',
     iteration: () => '',
     load: () => ({ type: 'load', connections: 0, report: null }),
     sendFrame: () => undefined,
     requestFlush: () => undefined,
   });
+}
+
+test('an old member counts without any link, until it has left or is forgotten', (t) => {
+  const members = new Set([A, B]);
+  const network = networkOf((peer) => members.has(peer));
+  network.onMemberRelease(A, '1.0.0-rc.1');
+  t.true(network.hasOldPeer);
+  members.delete(A);
+  t.false(network.hasOldPeer);
+  network.onMemberRelease(B, '1.0.0-rc.1');
+  network.forget(B);
+  t.false(network.hasOldPeer);
+});
+
+test('a member counts as old for as long as its latest link was of the older version', (t) => {
+  const network = networkOf(() => true);
   network.onLinkUp(A, 2, 0);
   t.false(network.hasOldPeer, 'a member that is about to link refuses no publish');
   network.onLinkUp(B, 1, 0);

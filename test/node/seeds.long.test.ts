@@ -161,3 +161,10 @@ test('messages for an app name options as the app writes them', (t) => {
     'add `trustProxy` 10.0.0.1, a `seeds` and `historyAgeMs`, not --unknown or a--host',
   );
 });
+
+test('an old node that is refused because keys are in use learns that, within the length of a close reason', (t) => {
+  const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
+  const own = { ...settings, wire: 2, oldestWire: 2, release: '1.0.0-rc.2' };
+  const refusal = compareSettings(own, { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.1' })!;
+  t.regex(refusalReason(refusal), /; keys in use need the newer release$/);
+});
