@@ -136,6 +136,27 @@ test('--publish-url asks a server, and the client tries again if that server fai
   t.is(questions[1]!.id, questions[2]!.id);
 });
 
+test('a long answer of --publish-url decides at once', async (t) => {
+  const answers: [number, string][] = [
+    [200, `{"data":"${'\\u003c'.repeat(60_000)}"}`],
+    [403, 'x'.repeat(1_000_000)],
+    [200, `{"data":"${'x'.repeat(1_000_000)}"}`],
+  ];
+  const server = createServer((_request, response) => {
+    const [status, body] = answers.shift()!;
+    response.writeHead(status).end(body);
+  }).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  node.on('warning', () => undefined);
+  const client = clientOf(t, [node.url]);
+  await client.publish('room', 1);
+  t.regex(await outcomeOf(client.publish('room', 2)), /^refused: x{500}$/);
+  t.regex(await outcomeOf(client.publish('room', 3)), /^refused: .*too long/);
+  t.deepEqual(await stored(node), ['<'.repeat(60_000)]);
+});
+
 test('--publish-url gets long numbers with all their digits, and its answer keeps them', async (t) => {
   const server = createServer(async (request, response) => {
     response.end((await text(request)).replace('891]', '892]'));

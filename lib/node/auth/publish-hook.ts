@@ -9,16 +9,18 @@ import type { Data, PublishItem } from '../../wire/client.js';
 import { messageIdOf } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
-import { type Fields, parseMessages, TOO_DEEP, tooDeep } from '../../wire/json.js';
+import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
 import type { OnPublish, Who } from '../embedding.js';
-import { readText } from '../read-text.js';
+import { readStart } from '../read-text.js';
 import { withTimeout } from './app-decisions.js';
 
 /** An error text is cut here, because it may be a whole page. */
 const REASON_CHARACTERS_MAX = 500;
+/** Many JSON libraries write a character of one or two bytes as an escape of six. The rest is room for other fields. */
+const ANSWER_CHARACTERS_MAX = 8 * LIMITS.dataBytesMax;
 const REFUSING_STATUSES = [400, 403, 422];
 
 export interface PublishHookPorts {
@@ -196,7 +198,7 @@ function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => 
     try {
       const signal = AbortSignal.timeout(LIMITS.appAnswerMs);
       const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
-      const text = await readText(response, 2 * LIMITS.dataBytesMax);
+      const text = await readStart(response, ANSWER_CHARACTERS_MAX);
       if (response.ok || REFUSING_STATUSES.includes(response.status)) return { status: response.status, text };
       throw new Error(`it answered ${response.status}`);
     } catch (error) {
@@ -212,11 +214,20 @@ function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => 
     const { status, text } = await post(`${fields.slice(0, -1)},${dataFields(data)}}`);
     const { message, data: json, encoding } = fieldsIn(text);
     if (REFUSING_STATUSES.includes(status)) throw new Error(typeof message === 'string' ? message : text);
+    if (text.length > ANSWER_CHARACTERS_MAX) {
+      warn('--publish-url: its answer is too long, so the message is refused');
+      throw new Error('the answer of the application is too long');
+    }
     if (json === TOO_DEEP) throw tooDeep();
     if (typeof json !== 'string') return undefined;
     const isBytes = encoding === 'base64' && json.startsWith('"');
-    return isBytes ? Buffer.from(JSON.parse(json) as string, 'base64') : new JsonText(json);
+    return isBytes ? Buffer.from(JSON.parse(json) as string, 'base64') : new JsonText(unescaped(json));
   };
+}
+
+/** Writes strings without needless escapes, which would count towards the size of the message. */
+function unescaped(json: string): string {
+  return replaceTokens(json, (token) => (token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token));
 }
 
 function dataFields(data: unknown): string {
