@@ -146,3 +146,13 @@ test("an edit in the user's own channel is the client's event `edited`, and chan
   t.like(await new Promise((resolve) => client.on('edited', resolve)), { id, data: 'hello' });
   t.like(await new Promise((resolve) => client.on('message', resolve)), { id, data: 'hello' });
 });
+
+test('an edit is deleted only with its message', async (t) => {
+  const node = await startNode(t);
+  await node.publish('room', 'first', { id: 'm', as: 'ann' });
+  await node.publish('room', 'second', { id: 'e', replaces: 'm', as: 'ann' });
+  await t.throwsAsync(node.deleteMessage('room', 'e'), { code: 'bad-request', message: /its message, m,/ });
+  await node.publish('room', 'same id as the edit', { id: 'e', as: 'bob' });
+  await node.deleteMessage('room', 'e');
+  t.deepEqual((await node.history('room')).messages.map(dataOf), ['second']);
+});

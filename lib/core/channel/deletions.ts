@@ -82,9 +82,9 @@ export class Deletions {
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    // the edits of a message are deleted with it
-    const ids = [messageIdOf(entry), entry.tagged?.replaces];
-    const isDeleted = ids.some((id) => id !== undefined && entry.stamp < (channel.deletionOf(id)?.stamp ?? 0));
+    // an edit is deleted only with its message, because readers could not go back to the earlier data
+    const id = entry.tagged?.replaces ?? messageIdOf(entry);
+    const isDeleted = entry.stamp < (channel.deletionOf(id)?.stamp ?? 0);
     // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
     const others = channel.otherEntriesOf(address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;

@@ -24,6 +24,15 @@ export function findMessage(
   return undefined;
 }
 
+/** If an edit has this id, the id of the message that it edits. */
+export function idEditedBy({ entries }: ChannelStore, channel: Channel, id: string): string | undefined {
+  for (const address of entries.candidates(channel, [id])) {
+    const entry = entries.at(address);
+    if (entry.isEdit && !entry.isErased && messageIdOf(entry) === id) return entry.tagged!.replaces;
+  }
+  return undefined;
+}
+
 /** The newest edit of the message that readers have received, if there is one. */
 export function newestEdit(store: ChannelStore, channel: Channel, user: string, id: string): Entry | undefined {
   for (const address of store.entries.candidates(channel, [editOf(id)], user)) {

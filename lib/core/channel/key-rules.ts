@@ -1,7 +1,7 @@
-/** Decides at the owner whether a message may set a key or edit another message. */
-import { ANONYMOUS } from '../../wire/entry.js';
+/** Decides at the owner whether a message may set a key, or edit or delete another message. */
+import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
-import { findMessage } from './edits.js';
+import { findMessage, idEditedBy } from './edits.js';
 import { KEY_BYTES } from './keys.js';
 import type { ChannelStore } from './store.js';
 
@@ -39,4 +39,14 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   const message = store.entryAt(channel, address);
   if (message.isErased) return WAS_DELETED;
   return message.tagged?.key === undefined ? null : NOT_EDITABLE;
+}
+
+/** Null if the deletion may be stored. */
+export function refusalOfDeletion(store: ChannelStore, deletion: Entry): AppendResult | null {
+  const channel = store.channel(deletion.channel);
+  const id = idToDelete(deletion);
+  if (!channel?.hasEdits || typeof id !== 'string' || findMessage(store, channel, id) !== undefined) return null;
+  const edited = idEditedBy(store, channel, id);
+  if (edited === undefined || edited === id) return null;
+  return refusal('bad-request', `this is the id of an edit; delete its message, ${edited}, or edit that again`);
 }

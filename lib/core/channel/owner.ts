@@ -22,7 +22,7 @@ import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
-import { refusalOfEdit, refusalOfKey } from './key-rules.js';
+import { refusalOfDeletion, refusalOfEdit, refusalOfKey } from './key-rules.js';
 import type { SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
@@ -132,7 +132,8 @@ export class Owner {
 
   /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
   #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
-    const { key, replaces } = entry;
+    const { key, replaces, kind } = entry;
+    if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
     if (key === undefined && replaces === undefined) return null;
     if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
