@@ -1,4 +1,5 @@
 /** Makes a message of an entry of a source. */
+import { isUtf8 } from 'node:buffer';
 import type { SourceEntry } from '../../config/source.js';
 import { isOfSource } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
@@ -44,6 +45,7 @@ export function hasField(json: string, name: string): boolean {
 function readJson(given: string | Uint8Array): string {
   if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
   checkSize(given);
+  if (typeof given !== 'string' && !isUtf8(given)) throw new Error('it has bytes that are not UTF-8');
   try {
     return parseData(typeof given === 'string' ? given : UTF_8.decode(given));
   } catch (error) {

@@ -2,6 +2,7 @@
  * Reads a Redis stream, without a consumer group. Redis skips dropped entries silently, so the position counts the entries up to
  * it, and each read compares that with the stream's own counters.
  */
+import { isUtf8 } from 'node:buffer';
 import type { SourceBatch } from '../../config/source.js';
 import { ANSWER_TIMEOUT_MS, loadLibrary } from './client-library.js';
 import type { Source } from './read-ahead.js';
@@ -24,7 +25,7 @@ interface StreamInfo {
   readonly lastId: string;
 }
 
-type StreamEntry = readonly [id: string, fields: readonly string[]];
+type StreamEntry = readonly [id: Buffer, fields: readonly Buffer[]];
 
 const PAGE_ENTRIES = 500;
 const BLOCK_MS = 1_000;
@@ -35,7 +36,8 @@ const NO_STREAM: StreamInfo = { added: 0, length: 0, firstId: undefined, lastId:
 const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
 
 export async function streamReader(url: string, stream: string, warn: (text: string) => void): Promise<Source['read']> {
-  const { createClient } = await loadLibrary('Redis', 'redis@6', () => import('redis'));
+  const { createClient, RESP_TYPES } = await loadLibrary('Redis', 'redis@6', () => import('redis'));
+  const asBytes = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } };
   let hasLooked = false;
   return async function* (saved, signal) {
     const socket = {
@@ -59,7 +61,7 @@ export async function streamReader(url: string, stream: string, warn: (text: str
         hasLooked = true;
         // only entries that the counters include
         const range: string[] = ['XRANGE', stream, `(${position.id}`, info.lastId, 'COUNT', String(PAGE_ENTRIES)];
-        const page = isBefore(position.id, info.lastId) ? await client.sendCommand<StreamEntry[]>(range) : [];
+        const page = isBefore(position.id, info.lastId) ? await client.sendCommand<StreamEntry[]>(range, asBytes) : [];
         const batch = batchOf(position, info, page);
         yield batch;
         position = batch.position ?? batch.entries.at(-1)?.position ?? position;
@@ -84,7 +86,7 @@ function infoOf(list: readonly unknown[]): StreamInfo {
   return {
     added: value('entries-added') as number,
     length: value('length') as number,
-    firstId: (value('first-entry') as StreamEntry | null)?.[0],
+    firstId: (value('first-entry') as readonly [id: string] | null)?.[0],
     lastId: value('last-generated-id') as string,
   };
 }
@@ -94,12 +96,15 @@ function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEn
     return afterReset(from, info);
   const count = countBefore(from, info, page.length);
   const missing = count === null || from.count === null ? 0 : count - from.count;
-  const entries = page.map(([id, list], i) => {
+  const entries = page.map(([idBytes, bytes], i) => {
+    const id = String(idBytes);
+    const list = bytes.map(String);
     const fields = Object.fromEntries(list.flatMap((name, at) => (at % 2 === 0 ? [[name, list[at + 1]!]] : [])));
     const position = { ...from, id, count: count === null ? null : count + i + 1 };
     return {
       id: from.epoch === 0 ? id : `${id}.${from.epoch}`,
-      json: fields['data'] ?? JSON.stringify(fields),
+      // as text, different invalid bytes would look the same, so they are passed on and the entry is skipped
+      json: bytes.find((part) => !isUtf8(part)) ?? fields['data'] ?? JSON.stringify(fields),
       fields,
       position,
     };
