@@ -39,6 +39,8 @@ export class Origins {
   /** The same without `*` and patterns such as `https://*`, which match every site. */
   readonly #namedPatterns: readonly RegExp[];
   readonly #ownHosts: ReadonlySet<string>;
+  /** The last `Host` header that is allowed for good. Nearly all requests have the same one, and parsing it is slow. */
+  #allowedHost: string | null = null;
   #nodeHosts: ReadonlySet<string> = new Set();
   #nodeHostsReadAt = Number.NEGATIVE_INFINITY;
 
@@ -128,9 +130,13 @@ export class Origins {
    */
   #allowsHost({ url = '/', headers }: RequestHead): boolean {
     if (this.#usesTokens || this.#usesCookies || headers.host === undefined) return true;
+    if (headers.host === this.#allowedHost) return true;
     const host = hostOf(`http://${headers.host}`);
-    if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || PRIVATE_NAME.test(host)) return true;
-    if (this.#ownHosts.has(host) || this.#isNode(host)) return true;
+    if (isIP(host.replace(/^\[|\]$/g, '')) !== 0 || PRIVATE_NAME.test(host) || this.#ownHosts.has(host)) {
+      this.#allowedHost = headers.host;
+      return true;
+    }
+    if (this.#isNode(host)) return true;
     if (this.#matchesPattern(`http://${host}`) || this.#matchesPattern(`https://${host}`)) return true;
     return this.#authenticator.isApiKey(credentialsFrom({ headers }, readTarget(url).query).bearer);
   }
