@@ -173,15 +173,19 @@ export class HttpEndpoint {
     const upgrade = readUpgradeRequest(request, target, context);
     checkPlace(upgrade, context);
     const allowance = context.quotas.connect(request, 'connection');
-    let isOpen = false;
+    let connection: WebSocketConnection | undefined;
+    // the answer to the handshake and the first messages share one write
+    socket.cork();
     this.#clientSockets.handleUpgrade(request, socket, head, (ws) => {
-      isOpen = true;
       socket.off('error', destroy);
       rememberSocket(ws, request.socket);
-      new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context, this.#ports.keeper);
+      connection = new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context, this.#ports.keeper);
     });
+    connection?.flush();
+    socket.uncork();
     // `handleUpgrade` has already called back, unless it refused the handshake
-    if (!isOpen) allowance.release();
+    if (connection === undefined) allowance.release();
+    else context.backlog.update(connection);
   }
 }
 
