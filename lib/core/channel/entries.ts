@@ -173,9 +173,10 @@ export class Entries extends Segments {
 
   /** The channel's part of the log that the entry is in. */
   partAt(channel: Channel, address: number): ChannelPart {
-    const entry = this.at(address);
     const { parts } = channel;
-    return parts.length === 1 ? parts[0]! : parts.find(({ log }) => entry.isOfLog(log.id))!;
+    if (parts.length === 1) return parts[0]!;
+    const entry = this.at(address);
+    return parts.find(({ log }) => entry.isOfLog(log.id))!;
   }
 
   /** The index of the first entry that readers do not have yet; the channel's length if there is none. */
