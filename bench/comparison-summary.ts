@@ -34,6 +34,7 @@ interface Row {
 }
 
 const HTTP = { title: 'HTTP publishes/s, one message each', workload: requests, key: 'requestsPerSecond' };
+const AWAY = { workload: away, other: centrifugoHistory };
 const UNICAST = { title: 'deliveries/s to 1,000 users', workload: unicast, key: 'perSecond' };
 const P99_QUIET = { title: 'p99 ms at 1,000/s', workload: latency, key: 'p99Ms' };
 const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, key: 'p99Ms' };
@@ -41,7 +42,8 @@ const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, k
 const ROWS: readonly Row[] = [
   { ...HTTP, other: centrifugoHistory },
   { ...HTTP, own: halodOneCopy, other: rawWs },
-  { title: 'ms to catch up on 5 × 1,000 messages', workload: away, key: 'recoveryMs', other: centrifugoHistory },
+  { ...AWAY, title: 'ms to catch up on 5 × 1,000 messages, the first time', key: 'recoveryMs' },
+  { ...AWAY, title: 'ms to catch up, later', key: 'laterMs' },
   { title: 'p50 ms at 1,000/s', workload: latency, key: 'p50Ms', other: centrifugo },
   { ...P99_QUIET, other: centrifugo },
   { ...P99_QUIET, other: socketioSharded },
