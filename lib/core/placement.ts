@@ -33,6 +33,8 @@ export class Placement {
   #table: Table;
   #nextTable: Table | null = null;
   #homeTable: Table;
+  /** The last result of `withSelf`, which a joining node calls at each step, and its members as text. */
+  #withSelf: { readonly members: string; readonly table: Table } | null = null;
 
   constructor(parameters: TableParameters, memberList: MemberList, self: NodeId) {
     this.#parameters = parameters;
@@ -82,7 +84,10 @@ export class Placement {
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */
   withSelf(): Table {
-    return this.#build({ hasJoined: (m) => m.id === this.#self });
+    const forecast: Forecast = { hasJoined: (m) => m.id === this.#self };
+    const members = JSON.stringify(this.#tableMembers(forecast));
+    if (this.#withSelf?.members !== members) this.#withSelf = { members, table: this.#build(forecast) };
+    return this.#withSelf.table;
   }
 
   #build(forecast?: Forecast): Table {
