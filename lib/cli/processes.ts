@@ -36,6 +36,7 @@ export interface NodeProcess extends RunningProcess {
 export interface NodeProcessSettings extends Pick<ProcessSettings, 'environment' | 'onLog'> {
   /** Called with each line of the node's stdout, parsed. The first one is the ready line. */
   readonly onEvent?: ((event: Readonly<Record<string, unknown>>) => void) | undefined;
+  readonly readyTimeoutMs?: number | undefined;
 }
 
 const READY_TIMEOUT_MS = 30_000;
@@ -108,6 +109,7 @@ export async function startNodeProcess(
       },
     });
   });
+  const { readyTimeoutMs = READY_TIMEOUT_MS } = settings;
   let timer: NodeJS.Timeout | undefined;
   const reasonNotReady = Promise.race([
     child.exited.then((exit) => {
@@ -115,7 +117,7 @@ export async function startNodeProcess(
       return `${describeExit(exit)} before it served`;
     }),
     new Promise<string>((resolve) => {
-      timer = setTimeout(resolve, READY_TIMEOUT_MS, `did not serve within ${READY_TIMEOUT_MS / 1_000} s`);
+      timer = setTimeout(resolve, readyTimeoutMs, `did not serve within ${readyTimeoutMs / 1_000} s`);
     }),
   ]);
   const outcome = await Promise.race([ready, reasonNotReady]).finally(() => clearTimeout(timer));

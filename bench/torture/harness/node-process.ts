@@ -5,6 +5,8 @@ import { serverEnvironment } from '../../harness/servers.js';
 import type { Place } from './network.js';
 
 const LOG_LINES_KEPT = 200;
+/** Up to seven nodes start at once on two cores, while all clients try to connect. */
+const READY_TIMEOUT_MS = 90_000;
 
 export interface NodeSettings {
   readonly place: Place;
@@ -46,6 +48,7 @@ export class TortureNode {
     };
     const process = await startNodeProcess([...place.prefix, ...nodeCommand([...place.options, ...options], main)], {
       environment: { ...serverEnvironment(), ...(isVerbose ? { HALOD_LOG: '*' } : {}) },
+      readyTimeoutMs: READY_TIMEOUT_MS,
       onLog,
       onEvent: (event) => onLog(JSON.stringify(event)),
     });
