@@ -32,6 +32,7 @@ interface Reply {
     readonly offset?: number;
     readonly was_recovering?: boolean;
     readonly recovered?: boolean;
+    readonly publications?: readonly { readonly offset: number }[];
   };
   readonly push?: { readonly unsubscribe?: { readonly code: number }; readonly disconnect?: unknown };
 }
@@ -54,7 +55,8 @@ export function centrifugo(recovers: boolean): Wire {
         if (subscribe === undefined) return;
         if (subscribe.was_recovering === true && subscribe.recovered !== true) link.reportProblem('not recovered');
         epoch = subscribe.epoch ?? '';
-        offset = subscribe.offset ?? 0;
+        // after a recovery, the answer's own offset is the one that the reader asked for
+        offset = subscribe.publications?.at(-1)?.offset ?? subscribe.offset ?? 0;
         link.ready();
       }
 
