@@ -1,6 +1,6 @@
 /** The app sees the messages of clients before they are stored. */
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -15,6 +15,14 @@ async function startApp(t: ExecutionContext, options: CreateNodeOptions): Promis
   const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann', info: 'A' }), apiKey: KEY, ...options });
   t.teardown(() => node.close({ drain: false }));
   return node;
+}
+
+/** Starts a node whose `--publish-url` is a server with this listener. */
+async function startWithPublishUrl(t: ExecutionContext, listener: RequestListener): Promise<Node> {
+  const server = createServer(listener).listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  return startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
 }
 
 function clientOf(t: ExecutionContext, urls: string[], transport: 'websocket' | 'sse' | 'poll' = 'websocket') {
@@ -117,15 +125,12 @@ test('--publish-url asks a server, and the client tries again if that server fai
     [422, '{"message":"rude"}'],
   ];
   const questions: { id: string }[] = [];
-  const server = createServer(async (request, response) => {
+  const node = await startWithPublishUrl(t, async (request, response) => {
     t.is(request.headers.authorization, `Bearer ${KEY}`);
     questions.push(JSON.parse(await text(request)));
     const [status, body] = answers.shift()!;
     response.writeHead(status).end(body);
-  }).listen(0, '127.0.0.1');
-  t.teardown(() => void server.close());
-  await once(server, 'listening');
-  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  });
   node.on('warning', () => undefined);
   const client = clientOf(t, [node.url]);
   const { id } = await client.publish('room', 'same');
@@ -142,13 +147,10 @@ test('a long answer of --publish-url decides at once', async (t) => {
     [403, 'x'.repeat(1_000_000)],
     [200, `{"data":"${'x'.repeat(1_000_000)}"}`],
   ];
-  const server = createServer((_request, response) => {
+  const node = await startWithPublishUrl(t, (_request, response) => {
     const [status, body] = answers.shift()!;
     response.writeHead(status).end(body);
-  }).listen(0, '127.0.0.1');
-  t.teardown(() => void server.close());
-  await once(server, 'listening');
-  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  });
   node.on('warning', () => undefined);
   const client = clientOf(t, [node.url]);
   await client.publish('room', 1);
@@ -158,12 +160,9 @@ test('a long answer of --publish-url decides at once', async (t) => {
 });
 
 test('--publish-url gets long numbers with all their digits, and its answer keeps them', async (t) => {
-  const server = createServer(async (request, response) => {
+  const node = await startWithPublishUrl(t, async (request, response) => {
     response.end((await text(request)).replace('891]', '892]'));
-  }).listen(0, '127.0.0.1');
-  t.teardown(() => void server.close());
-  await once(server, 'listening');
-  const node = await startApp(t, { publishUrl: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  });
   await fetch(`${node.url}/v1/publish`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
