@@ -227,7 +227,7 @@ test('a hook that could not work is refused at the start, and a misspelled one g
     await t.throwsAsync(startApp(t, options as CreateNodeOptions), { name: 'OptionError', message });
 });
 
-test('a client that may read but not publish is told why', async (t) => {
+test('the error for a client that may read but not publish names the cause', async (t) => {
   const anonymous = await startApp(t, { authenticate: () => null, onPublish() {} });
   t.regex(await outcomeOf(clientOf(t, [anonymous.url]).publish('room', 1)), /^forbidden: an anonymous client/);
   const readOnly = await startApp(t, { authorize: (_who, action) => action === 'subscribe', onPublish() {} });

@@ -122,7 +122,7 @@ export class PublishHook {
       const about = { id, key, replaces, keep };
       const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
-      // any other data would give the key a value, while the client is told that it was removed
+      // ignore the hook's result: storing it would set the key, although the client's `remove` succeeds
       if (isRemoval) return undefined;
       return changed === undefined ? valid : changed;
     };

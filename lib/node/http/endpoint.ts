@@ -184,8 +184,9 @@ export class HttpEndpoint {
     connection?.flush();
     socket.uncork();
     // `handleUpgrade` has already called back, unless it refused the handshake
-    if (connection === undefined) allowance.release();
-    else context.backlog.update(connection);
+    if (connection === undefined) return allowance.release();
+    // `flush` has counted the corked bytes as unread
+    context.backlog.update(connection);
   }
 }
 
