@@ -272,6 +272,7 @@ export class Parts {
       hasJustWoken: (now) => this.channels.hasJustWoken(now),
       append: (request, now) => this.channels.append(request, now),
       nextHopTo: (owner) => this.network.nextHopTo(owner),
+      forward: (to, forward) => this.network.forward(to, forward),
       answer: (...args) => this.network.answer(...args),
       isStored: (...args) => this.channels.isStored(...args),
       deliverEphemeral: (entry, isHereOnly, now) =>

@@ -34,8 +34,8 @@ export class PeerInbox {
 
   #onRouting(from: NodeId, m: RoutingMessage, now: number): void {
     switch (m.type) {
-      case 'forward':
-        return this.#parts.publishRouter.onForward(from, m, now);
+      case 'forwards':
+        return this.#parts.publishRouter.onForwards(from, m.bytes, now);
       case 'answers':
         return this.#parts.publishRouter.onAnswers(from, m.bytes);
       case 'interest':

@@ -3,6 +3,8 @@
  * nodes send each other every two seconds.
  */
 import type { AppendResult } from '../wire/entry.js';
+import { lengthOf } from '../wire/entry-head.js';
+import type { Forward } from '../wire/forwards.js';
 import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { encodeFrame } from '../wire/peer-frame.js';
@@ -152,6 +154,11 @@ export class PeerNetwork {
     this.send(to, encodeRouting(message), roughSizeOf(message));
   }
 
+  forward(to: NodeId, forward: Forward): void {
+    this.#outboxOf(to).forward(forward);
+    this.#ports.requestFlush();
+  }
+
   /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
   answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
     this.#outboxOf(to).answer(req, result, isDelegated);
@@ -192,7 +199,6 @@ export class PeerNetwork {
 }
 
 function roughSizeOf(message: RoutingMessage): number {
-  if (message.type === 'forward') return message.bytes.length;
   const entries = message.type === 'feed-entries' || message.type === 'read-answer' ? message.entries : [];
-  return entries.reduce((sum, { bytes, others }) => sum + bytes.length + others.length, 64);
+  return entries.reduce((sum, entry) => sum + lengthOf(entry) + entry.others.length, 64);
 }

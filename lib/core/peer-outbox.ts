@@ -1,41 +1,52 @@
 /** Collects the messages of one turn for one peer, which then go into one frame, or into several if they are large. */
 import { AnswersWriter } from '../wire/answers.js';
+import type { ByteWriter } from '../wire/bytes.js';
 import type { AppendResult } from '../wire/entry.js';
+import { type Forward, ForwardsWriter } from '../wire/forwards.js';
 import { FRAME_BYTES_TARGET } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting } from '../wire/routing.js';
 
 /** What each message needs besides its content, roughly. */
 const HEADER_BYTES = 16;
 
-/** Once the collected answers exceed this, they become one message, and the next answer begins another. */
+/** Once the collected forwards or answers exceed this, they become one message, and the next one begins another. */
 const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 
 export class PeerOutbox {
   #messages: EncodedMessage[] = [];
   #bytes = 0;
+  #forwards: ForwardsWriter | null = null;
   #answers: AnswersWriter | null = null;
 
   /** Answers are not urgent, because no other message depends on them. */
   get isUrgent(): boolean {
-    return this.#messages.length > 0;
+    return this.#messages.length > 0 || (this.#forwards?.length ?? 0) > 0;
   }
 
   add(message: EncodedMessage, roughBytes: number): void {
-    this.#messages.push(message);
-    this.#bytes += roughBytes + HEADER_BYTES;
+    // so that a read, for example, does not overtake a publish
+    this.#endBatch('forwards', this.#forwards);
+    this.#push(message, roughBytes);
+  }
+
+  forward(forward: Forward): void {
+    this.#forwards ??= new ForwardsWriter(BATCH_BYTES_INITIAL);
+    this.#forwards.add(forward);
+    if (this.#forwards.length > BATCH_BYTES_MAX) this.#endBatch('forwards', this.#forwards);
   }
 
   /** `isDelegated`: the publish has succeeded once the peer has stored its entry. */
   answer(req: number, result: AppendResult, isDelegated: boolean): void {
     this.#answers ??= new AnswersWriter(BATCH_BYTES_INITIAL);
     this.#answers.add(req, result, isDelegated);
-    if (this.#answers.length > BATCH_BYTES_MAX) this.#flushAnswers(this.#answers);
+    if (this.#answers.length > BATCH_BYTES_MAX) this.#endBatch('answers', this.#answers);
   }
 
   /** Removes all messages, and returns those of each frame. The answers come last. */
   take(): Iterable<EncodedMessage[]> {
-    if (this.#answers !== null) this.#flushAnswers(this.#answers);
+    this.#endBatch('forwards', this.#forwards);
+    this.#endBatch('answers', this.#answers);
     const messages = this.#messages;
     if (messages.length === 0) return [];
     const frames = this.#bytes <= FRAME_BYTES_TARGET ? [messages] : splitByBytes(messages);
@@ -44,10 +55,15 @@ export class PeerOutbox {
     return frames;
   }
 
-  #flushAnswers(writer: AnswersWriter): void {
-    const { length } = writer;
-    if (length > 0) this.add(encodeRouting({ type: 'answers', bytes: writer.slice(0, length) }), length);
+  #endBatch(type: 'forwards' | 'answers', writer: ByteWriter | null): void {
+    if (writer === null || writer.length === 0) return;
+    this.#push(encodeRouting({ type, bytes: writer.slice(0, writer.length) }), writer.length);
     writer.clear();
+  }
+
+  #push(message: EncodedMessage, roughBytes: number): void {
+    this.#messages.push(message);
+    this.#bytes += roughBytes + HEADER_BYTES;
   }
 }
 

@@ -26,7 +26,7 @@ export interface AppendRequest extends NewMessage {
   /** Only for ephemeral messages: the one node whose readers get it. By default readers on all nodes do. */
   readonly toNode?: NodeId | undefined;
   /** Answers the publisher. Called once, synchronously or later. */
-  done(result: AppendResult): void;
+  readonly done: (result: AppendResult) => void;
 }
 
 /** A publish that has reached the owner of its channel. */

@@ -88,19 +88,19 @@ const PUBLISHER = /^[^"\\\p{Cc}]*$/u;
 
 /** Every method throws an Error if the bytes are malformed. */
 export class ByteReader {
-  readonly #buffer: BufferWithSlices;
+  protected readonly buffer: BufferWithSlices;
   #at = 0;
 
   constructor(bytes: Uint8Array) {
-    this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength) as BufferWithSlices;
+    this.buffer = bufferOver(bytes) as BufferWithSlices;
   }
 
   protected get atEnd(): boolean {
-    return this.#at === this.#buffer.length;
+    return this.#at === this.buffer.length;
   }
 
   protected byte(): number {
-    const byte = this.#buffer[this.#at++];
+    const byte = this.buffer[this.#at++];
     if (byte === undefined) malformed('end');
     return byte;
   }
@@ -134,16 +134,27 @@ export class ByteReader {
     const head = this.uint();
     const from = this.#at;
     this.#at += Math.floor(head / 2);
-    if (this.#at - from > bytesMax || this.#at > this.#buffer.length) malformed('text');
-    return head & 1 ? this.#buffer.utf8Slice(from, this.#at) : this.#buffer.latin1Slice(from, this.#at);
+    if (this.#at - from > bytesMax || this.#at > this.buffer.length) malformed('text');
+    if (head === 0) return '';
+    return head & 1 ? this.buffer.utf8Slice(from, this.#at) : this.buffer.latin1Slice(from, this.#at);
   }
 
   /** A view of the next bytes. */
   protected take(length: number): Buffer {
-    this.#at += length;
-    if (this.#at > this.#buffer.length) malformed('end');
-    return this.#buffer.subarray(this.#at - length, this.#at);
+    return this.buffer.subarray(this.skip(length), this.#at);
   }
+
+  /** Returns where the skipped bytes start. */
+  protected skip(length: number): number {
+    this.#at += length;
+    if (this.#at > this.buffer.length) malformed('end');
+    return this.#at - length;
+  }
+}
+
+/** The same bytes as a Buffer, without a copy. */
+export function bufferOver(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** Positions, logs and publishers are written into JSON without escaping, so they must not contain quotes and the like. */

@@ -216,7 +216,8 @@ function readItem(item: unknown, dataOf: DataOf): PublishItem {
   if (ageMs !== undefined) read.ageMs = ageMs;
   if (kind !== undefined) read.kind = kind;
   if (as !== undefined) read.as = as;
-  return Object.assign(read, keyFieldsOf(item, kind));
+  const keyFields = keyFieldsOf(item, kind);
+  return keyFields === null ? read : Object.assign(read, keyFields);
 }
 
 /** A message as JSON, the same for all transports. */
@@ -227,12 +228,14 @@ export function entryJson(entry: Entry): string {
 /** The same without the opening brace, to put other fields in front. */
 export function entryFields(entry: Entry): string {
   const { data } = entry;
-  const json = typeof data === 'string' ? `,"data":${data}` : `,"data":"${encodeBase64(data)}","encoding":"base64"`;
-  const user = hasUser(entry) ? `,"user":${quoted(entry.user)}` : '';
+  const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
+  // the name of a publisher needs no escapes
+  const id = entry.explicitId === '' ? entry.id : escaped(entry.id);
+  const user = hasUser(entry) ? `,"user":"${escaped(entry.user)}"` : '';
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
   const tagged = shownFieldsOf(entry);
   const more = tagged === null ? '' : `,${JSON.stringify(tagged).slice(1, -1)}`;
-  return `"id":${quoted(entry.id)},"channel":${quoted(entry.channel)}${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
+  return `"id":"${id}","channel":"${escaped(entry.channel)}","data":${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
 }
 
 function hasUser({ user }: Entry): boolean {
@@ -240,8 +243,8 @@ function hasUser({ user }: Entry): boolean {
 }
 
 /** Takes a third of the time of JSON.stringify if a short text needs no escapes. */
-function quoted(text: string): string {
-  return UNESCAPED.test(text) ? `"${text}"` : JSON.stringify(text);
+function escaped(text: string): string {
+  return UNESCAPED.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }
 
 /** The frame of a message on a WebSocket, from `entryFields`. */

@@ -16,6 +16,7 @@ import { type Entry, messageIdOf, type NewMessage, withoutData } from './entry.j
 import {
   DATA_IS_ASCII,
   DATA_IS_BYTES,
+  type EntryBytes,
   HAS_EXPLICIT_ID,
   HAS_KIND,
   HAS_USER,
@@ -24,6 +25,7 @@ import {
   IS_FIRST,
   IS_NUMBERED,
   LOCAL_FLAGS,
+  lengthOf,
   NAMES_ARE_ASCII,
   PART,
   readStamp,
@@ -70,41 +72,54 @@ export interface EntryPlace {
 
 export const NO_PLACE: EntryPlace = { slot: 0, log: '--------' as LogId, s: 0, previous: 0, stamp: 0, isFirst: false };
 
+/** New entries are written one after the other into buffers of this size, unless they may take more than a quarter of it. */
+const POOL_BYTES = 32 * 1024;
+let pool = Buffer.alloc(0);
+let poolAt = 0;
+
 /** Writes a message that enters the cluster here. */
 export function newEntry(message: NewMessage): Entry {
-  return entryOf(message, taggedFieldsOf(message), message.channel, bytesOf(message), NO_PLACE.log, 0, 0, '');
+  const tagged = taggedFieldsOf(message);
+  const room = fieldsBytesMax(message, tagged) + message.data.length * 3;
+  if (room > POOL_BYTES / 4)
+    return createEntry(message, tagged, message.channel, bytesOf(message), 0, NO_PLACE.log, 0, 0, '');
+  if (poolAt + room > pool.length) [pool, poolAt] = [Buffer.allocUnsafeSlow(POOL_BYTES), 0];
+  const start = poolAt;
+  poolAt = writeEntry(pool, start, message, tagged, NO_PLACE);
+  return createEntry(message, tagged, message.channel, pool, start, NO_PLACE.log, 0, 0, '');
 }
 
 export function bytesOf(message: NewMessage, place = NO_PLACE): Buffer {
-  const { channel, user, publisher, explicitId, data } = message;
   const tagged = taggedFieldsOf(message);
+  const buffer = Buffer.allocUnsafe(fieldsBytesMax(message, tagged) + Buffer.byteLength(message.data));
+  return buffer.subarray(0, writeEntry(buffer, 0, message, tagged, place));
+}
+
+/** The most bytes that all but the data can take. */
+function fieldsBytesMax({ channel, user, publisher, explicitId }: NewMessage, tagged: TaggedFields | null): number {
   // a character takes up to three bytes
   const names = (channel.length + user.length + publisher.length + explicitId.length) * 3;
-  const fields = PLACE_BYTES + BACK_EXTRA_BYTES + OTHER_BYTES + names + (tagged === null ? 0 : TAGGED_BYTES_MAX);
-  const buffer = Buffer.allocUnsafe(fields + Buffer.byteLength(data));
-  return buffer.subarray(0, writeBody(buffer, writePlace(buffer, 0, place), message, tagged, place));
+  return PLACE_BYTES + BACK_EXTRA_BYTES + OTHER_BYTES + names + (tagged === null ? 0 : TAGGED_BYTES_MAX);
 }
 
 /** The most bytes that `placeEntry` can need. */
-export function roomFor(unplaced: Buffer): number {
-  return unplaced.length + BACK_EXTRA_BYTES;
+export function roomFor(unplaced: EntryBytes): number {
+  return lengthOf(unplaced) + BACK_EXTRA_BYTES;
 }
 
 /** Copies an entry whose place is empty to `start`, and gives it this place. Returns where it ends. */
-export function placeEntry(buffer: Buffer, start: number, unplaced: Buffer, place: EntryPlace): number {
-  // copying a whole buffer is faster than copying a part, so the empty place comes along and is overwritten
-  let at = start;
-  for (let back = backOf(place); back >= 0x80; back >>>= 7) at++;
-  buffer.set(unplaced, at);
-  const end = at + unplaced.length;
-  writePlace(buffer, start, place);
-  writeHead(buffer, start, end, readUint32(unplaced, 0) & 4095, place);
+export function placeEntry(buffer: Buffer, start: number, unplaced: EntryBytes, place: EntryPlace): number {
+  const head = readUint32(unplaced.buffer, unplaced.start);
+  const bodyAt = writePlace(buffer, start, place);
+  const end =
+    bodyAt + unplaced.buffer.copy(buffer, bodyAt, unplaced.start + PLACE_BYTES, unplaced.start + (head >>> 12));
+  writeHead(buffer, start, end, head & 4095, place);
   return end;
 }
 
 /** An ephemeral message gets only a time for its place. */
 export function withTime(entry: Entry, time: number): Entry {
-  writeStamp(entry.bytes, STAMP_AT, time * STAMPS_PER_MS);
+  writeStamp(entry.buffer, entry.start + STAMP_AT, time * STAMPS_PER_MS);
   return { ...entry, time };
 }
 
@@ -128,15 +143,16 @@ function writeHead(buffer: Buffer, start: number, end: number, flags: number, { 
   writeUint32(buffer, start, (end - start) * 4096 + (flags | PART.entry | (isFirst ? IS_FIRST : 0)));
 }
 
-/** Writes the body at `bodyAt`, and the head at 0. Returns where the entry ends. */
-function writeBody(
+/** Returns where the entry ends. */
+function writeEntry(
   buffer: Buffer,
-  bodyAt: number,
+  start: number,
   m: NewMessage,
   tagged: TaggedFields | null,
   place: EntryPlace,
 ): number {
   const { user, publisher, explicitId, kind, data } = m;
+  const bodyAt = writePlace(buffer, start, place);
   let flags = 0;
   let at = writeName(buffer, bodyAt, m.channel);
   let bytesIfAscii = 1 + m.channel.length;
@@ -173,7 +189,7 @@ function writeBody(
     buffer.set(data, at);
     at += data.length;
   }
-  writeHead(buffer, 0, at, flags, place);
+  writeHead(buffer, start, at, flags, place);
   return at;
 }
 
@@ -192,26 +208,28 @@ function writeTagged(buffer: Buffer, start: number, tagged: TaggedFields): numbe
 }
 
 /** All entries are created here, so that V8 gives them one class. */
-function entryOf(
+export function createEntry(
   message: Omit<NewMessage, 'channel'>,
   tagged: TaggedFields | null,
   channel: string,
-  bytes: Buffer,
+  buffer: Buffer,
+  start: number,
   logId: LogId,
   s: number,
   time: number,
   others: string,
+  knownId?: string,
 ): Entry {
   const { user, explicitId, publisher, seq, data, kind } = message;
-  const id = messageIdOf({ explicitId, publisher, seq });
-  const entry = { channel, user, explicitId, publisher, seq, data, kind, id, bytes, logId, s, time, others };
+  const id = knownId ?? messageIdOf({ explicitId, publisher, seq });
+  const entry = { channel, user, explicitId, publisher, seq, data, kind, id, buffer, start, logId, s, time, others };
   return tagged === null ? entry : Object.assign(entry, tagged);
 }
 
 const EMPTY = Buffer.alloc(0) as BufferWithSlices;
 
 /** Reads entries in place, without copying. All fields refer to the entry of the last `read`. */
-export class EntryReader {
+export class EntryReader implements EntryBytes {
   #buffer: BufferWithSlices = EMPTY;
   #start = 0;
   #flags = 0;
@@ -229,6 +247,8 @@ export class EntryReader {
   #idAt = 0;
   #kindAt = 0;
   #dataAt = 0;
+  /** Entries in a row mostly have the same publisher, and then share one string. */
+  #lastPublisher = '';
 
   /** For bytes that this node wrote: checks nothing. */
   read(buffer: Buffer, start: number): this {
@@ -296,10 +316,12 @@ export class EntryReader {
     return this;
   }
 
-  /** A view of the entry, which a deletion may still erase. */
-  get bytes(): Buffer {
-    if (this.length === this.#buffer.length) return this.#buffer;
-    return this.#buffer.subarray(this.#start, this.#start + this.length);
+  get buffer(): Buffer {
+    return this.#buffer;
+  }
+
+  get start(): number {
+    return this.#start;
   }
 
   get time(): number {
@@ -323,7 +345,9 @@ export class EntryReader {
   }
 
   get publisher(): string {
-    return this.#flags & IS_NUMBERED ? this.#name(this.#publisherAt) : '';
+    if (!(this.#flags & IS_NUMBERED)) return '';
+    if (!this.#nameIs(this.#publisherAt, this.#lastPublisher)) this.#lastPublisher = this.#name(this.#publisherAt);
+    return this.#lastPublisher;
   }
 
   get explicitId(): string {
@@ -460,8 +484,9 @@ export class EntryReader {
    * and files keep the entry as it was stored.
    */
   toEntry(log: LogId, channel: string, others: string): Entry {
-    const entry = entryOf(this, this.tagged, channel, this.bytes, log, this.s, this.time, others);
-    const isValid = (this.#flags & DATA_IS_BYTES) !== 0 || isData(entry.bytes, this.#dataAt - this.#start);
+    const entry = createEntry(this, this.tagged, channel, this.#buffer, this.#start, log, this.s, this.time, others);
+    const isValid =
+      (this.#flags & DATA_IS_BYTES) !== 0 || isData(this.#buffer, this.#dataAt, this.#start + this.length);
     return isValid ? entry : withoutData(entry);
   }
 
@@ -480,15 +505,25 @@ export class EntryReader {
   }
 }
 
-const peerReader = new EntryReader();
+const reader = new EntryReader();
+
+/** For an entry from `newEntry` or `readForwarded` of which only the bytes were kept. */
+export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry {
+  return createEntry(reader.read(buffer, start), reader.tagged, channel, buffer, start, NO_PLACE.log, 0, 0, '');
+}
+
+export function idOf({ buffer, start }: EntryBytes): string {
+  return messageIdOf(reader.read(buffer, start));
+}
 
 /**
  * Reads a publish that a peer has forwarded. Null if its data is not valid, which older nodes have let through.
  * @throws Error if the bytes are malformed
  */
-export function readForwarded(bytes: Buffer): Entry | null {
-  const reader = readWhole(bytes);
-  if (bytes[BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(bytes, 0) & NOT_FOR_BODIES) malformed('place');
+export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
+  reader.readCheckedBody(buffer, start, buffer.length);
+  if (buffer[start + BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(buffer, start) & NOT_FOR_BODIES)
+    malformed('place');
   const entry = checkNames(reader.toEntry(NO_PLACE.log, reader.channel, ''));
   // `toEntry` has replaced invalid data
   return entry.data === 'null' && reader.data !== 'null' ? null : entry;
@@ -496,22 +531,21 @@ export function readForwarded(bytes: Buffer): Entry | null {
 
 /** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
 export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
-  const reader = readWhole(bytes);
+  if (reader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
   const { log } = reader;
   if (!isLogId(log) || !reader.isOfChannel(channel)) malformed('place');
   return checkNames(reader.toEntry(log, channel, others));
 }
 
-function readWhole(bytes: Buffer): EntryReader {
-  if (peerReader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
-  return peerReader;
-}
+let checkedPublisher = '';
 
 function checkNames(entry: Entry): Entry {
   const { channel, user, explicitId, publisher, seq } = entry;
   if (isLongerThan(channel, LIMITS.channelBytesMax) || isLongerThan(user, LIMITS.userBytesMax)) malformed('names');
   if (isLongerThan(explicitId, LIMITS.messageIdBytesMax) || !Number.isSafeInteger(seq)) malformed('id');
+  if (publisher === checkedPublisher) return entry;
   if (isLongerThan(publisher, LIMITS.publisherBytesMax) || !isPublisher(publisher)) malformed('publisher');
+  checkedPublisher = publisher;
   return entry;
 }
 

@@ -24,6 +24,25 @@ export const LOCAL_FLAGS = IS_REMOVED | IS_DUPLICATE;
 export const STAMP_AT = 4;
 export const S_AT = 11;
 
+/** Where an entry is. A `Buffer` of its own would be the largest object that each message leaves to the garbage collector. */
+export interface EntryBytes {
+  readonly buffer: Buffer;
+  readonly start: number;
+}
+
+export function lengthOf({ buffer, start }: EntryBytes): number {
+  return lengthAt(buffer, start);
+}
+
+export function stampOf({ buffer, start }: EntryBytes): number {
+  return stampAt(buffer, start);
+}
+
+/** The entry's bytes alone, without a copy. */
+export function viewOf({ buffer, start }: EntryBytes): Buffer {
+  return buffer.subarray(start, start + lengthAt(buffer, start));
+}
+
 export function lengthAt(buffer: Buffer, start: number): number {
   return readUint32(buffer, start) >>> 12;
 }

@@ -1,6 +1,6 @@
 /** A message as an object, and the answer to a publish. entry-bytes.ts has its bytes. */
 import type { Data } from './client.js';
-import { stampAt, versionOf } from './entry-head.js';
+import { type EntryBytes, stampOf, versionOf } from './entry-head.js';
 import type { ErrorCode } from './errors.js';
 import type { LogId } from './ids.js';
 import { isEnd, type MessageKind } from './message-kind.js';
@@ -30,12 +30,11 @@ export interface NewMessage extends TaggedFields {
 
 /**
  * A message with its bytes and its place, which is (logId, s). Before its owner has stored it, `s` and `time` are 0. An ephemeral
- * message is in no log, so its `logId`, `s` and `others` are those of the position that its readers have.
+ * message is in no log, so its `logId`, `s` and `others` are those of the position that its readers have. Its `buffer` is
+ * a whole frame or a part of the node's history, so do not keep an entry for long.
  */
-export interface Entry extends NewMessage {
+export interface Entry extends NewMessage, EntryBytes {
   readonly id: string;
-  /** What peers get. It is a view of a frame or of the node's history, and keeps that in memory: do not keep an entry for long. */
-  readonly bytes: Buffer;
   readonly logId: LogId;
   /** 1, 2, 3 … in the log, over all channels of the slot. The order of a channel, over all logs, is by time. */
   readonly s: number;
@@ -58,7 +57,7 @@ export function shownFieldsOf(entry: Entry): TaggedFields | null {
   const fields = taggedFieldsOf(entry);
   if (fields === null || entry.kind === 'ephemeral') return fields;
   const { ifAbsent, ...shown } = fields;
-  return { version: versionOf(stampAt(entry.bytes, 0), entry.logId), ...shown };
+  return { version: versionOf(stampOf(entry), entry.logId), ...shown };
 }
 
 /**

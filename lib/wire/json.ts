@@ -46,9 +46,9 @@ export function parseData(json: string): string {
   return data;
 }
 
-/** Whether all from `start` on is one JSON value on one line, as SSE needs it, and not nested deeper than clients may nest it. */
-export function isData(json: Buffer | string, start = 0): boolean {
-  const scanner = new Scanner(json, start);
+/** Whether all from `start` to `end` is one JSON value on one line, as SSE needs it, and not nested deeper than clients may nest it. */
+export function isData(json: Buffer | string, start = 0, end?: number): boolean {
+  const scanner = new Scanner(json, start, end);
   try {
     const depth = scanner.skipValue();
     scanner.end();
@@ -89,33 +89,30 @@ const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
 /** A number with this many digits is always exact. */
 const EXACT_DIGITS = 15;
 
-/** The strings in nearly every publish, by their length. A new string takes several times as long to create and to use as a key. */
-const COMMON_STRINGS = [
-  [],
-  [],
-  ['id'],
-  ['seq', 'ref'],
-  ['data', 'type'],
-  [],
-  [],
-  ['channel', 'publish'],
-  ['messages'],
-  ['publisher'],
-];
+/** The keys in nearly every publish, by their first byte. A new string takes several times as long to create and to use as a key. */
+const COMMON_KEYS = new Array<{ readonly name: string; readonly quoted: Uint8Array } | undefined>(256).fill(undefined);
+for (const name of ['channel', 'data', 'id', 'messages', 'publisher', 'ref', 'seq', 'type'])
+  COMMON_KEYS[name.charCodeAt(0)] = { name, quoted: Buffer.from(`"${name}"`) };
+
+/** For `skipValue`: the closing brackets of the open lists and objects. */
+const closings = new Uint8Array(LIMITS.jsonValuesMax);
 
 /** Every method throws a HalodError at the first byte that is not JSON, or after too many values. */
 class Scanner {
   readonly #bytes: BufferWithSlices;
   #at: number;
+  readonly #end: number;
   #values = 0;
   #hasLineBreaks = false;
   /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
   #bits = 0;
   #hasEscapes = false;
+  #lastPublisher = '';
 
-  constructor(json: Buffer | string, start: number) {
+  constructor(json: Buffer | string, start: number, end?: number) {
     this.#bytes = (typeof json === 'string' ? Buffer.from(json) : json) as BufferWithSlices;
     this.#at = start;
+    this.#end = end ?? this.#bytes.length;
   }
 
   get hasLineBreaks(): boolean {
@@ -123,7 +120,8 @@ class Scanner {
   }
 
   end(): void {
-    if (this.#peek() !== undefined) this.#fail();
+    // a value that is cut off may have been read beyond the end
+    if (this.#peek() !== undefined || this.#at > this.#end) this.#fail();
   }
 
   // reading
@@ -143,19 +141,33 @@ class Scanner {
     if (this.#peek() !== OPEN_MAP) return this.#value();
     const fields: Record<string, unknown> = {};
     for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#continues(CLOSE_MAP)) {
-      const key = this.#string();
+      const key = this.#key();
       this.#skipColon();
       if (key === 'data') fields['data'] = this.data();
       else if (key === 'messages' && levels > 1) fields['messages'] = this.messages(levels - 1);
       // V8 adds a field several times as fast if its name is in the code
       else if (key === 'channel') fields['channel'] = this.#value();
-      else if (key === 'publisher') fields['publisher'] = this.#value();
+      else if (key === 'publisher') fields['publisher'] = this.#publisher();
       else if (key === 'seq') fields['seq'] = this.#value();
       // assigning it would set the prototype
       else if (key === '__proto__') this.skipValue();
       else fields[key] = this.#value();
     }
     return fields;
+  }
+
+  #key(): string {
+    this.#peek();
+    const common = COMMON_KEYS[this.#bytes[this.#at + 1] ?? 0];
+    if (common === undefined || !this.#hasBytes(common.quoted)) return this.#string();
+    this.#at += common.quoted.length;
+    return common.name;
+  }
+
+  #publisher(): unknown {
+    const value = this.#value(this.#lastPublisher);
+    if (typeof value === 'string') this.#lastPublisher = value;
+    return value;
   }
 
   data(): string | typeof TOO_DEEP {
@@ -173,9 +185,9 @@ class Scanner {
     return this.#bits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
   }
 
-  #value(): unknown {
+  #value(recent = ''): unknown {
     const first = this.#peek();
-    if (first === QUOTE) return this.#string();
+    if (first === QUOTE) return this.#string(recent);
     const start = this.#at;
     this.skipValue();
     let number = 0;
@@ -187,7 +199,8 @@ class Scanner {
     return number;
   }
 
-  #string(): string {
+  /** `recent`: a string that is returned if this one is the same. */
+  #string(recent = ''): string {
     this.#bits = 0;
     this.#hasEscapes = false;
     const bytes = this.#bytes;
@@ -195,8 +208,7 @@ class Scanner {
     const to = this.#at - 1;
     if (this.#hasEscapes) return JSON.parse(bytes.utf8Slice(from - 1, to + 1)) as string;
     if (this.#bits >= 0x80) return bytes.utf8Slice(from, to);
-    if (to - from < COMMON_STRINGS.length)
-      for (const common of COMMON_STRINGS[to - from]!) if (this.#has(common, from)) return common;
+    if (to - from === recent.length && this.#has(recent, from)) return recent;
     return bytes.latin1Slice(from, to);
   }
 
@@ -209,24 +221,23 @@ class Scanner {
       this.#skipScalar(first);
       return 0;
     }
-    /** The closing brackets of the open lists and objects. */
-    const open: number[] = [];
+    let depth = 0;
     let deepest = 0;
     do {
       const next = this.#peek();
       let hasMore = false;
       if (next === OPEN_MAP || next === OPEN_LIST) {
         const closing = next === OPEN_MAP ? CLOSE_MAP : CLOSE_LIST;
-        deepest = Math.max(deepest, open.length + 1);
+        deepest = Math.max(deepest, depth + 1);
         hasMore = this.#open(closing);
-        if (hasMore) open.push(closing);
+        if (hasMore) closings[depth++] = closing;
       } else this.#skipScalar(next);
-      while (!hasMore && open.length > 0 && !this.#continues(open[open.length - 1]!)) open.pop();
-      if (open.length > 0 && open[open.length - 1] === CLOSE_MAP) {
+      while (!hasMore && depth > 0 && !this.#continues(closings[depth - 1]!)) depth--;
+      if (depth > 0 && closings[depth - 1] === CLOSE_MAP) {
         this.#skipString();
         this.#skipColon();
       }
-    } while (open.length > 0);
+    } while (depth > 0);
     return deepest;
   }
 
@@ -271,7 +282,7 @@ class Scanner {
     const from = this.#at + 1;
     let bits = 0;
     let at = from;
-    for (const { length } = bytes; at < length; at++) {
+    for (const end = this.#end; at < end; at++) {
       const byte = bytes[at]!;
       bits |= byte;
       if (byte > BACKSLASH) continue;
@@ -298,24 +309,31 @@ class Scanner {
 
   #skipDigits(): void {
     if (!isDigit(this.#bytes[this.#at])) this.#fail();
-    while (isDigit(this.#bytes[this.#at])) this.#at++;
+    do this.#at++;
+    while (this.#at < this.#end && isDigit(this.#bytes[this.#at]));
   }
 
   #skipIf(byte: number): boolean {
-    if (this.#bytes[this.#at] !== byte) return false;
+    if (this.#bytes[this.#at] !== byte || this.#at === this.#end) return false;
     this.#at++;
     return true;
   }
 
   /** Skips white space, and returns the next byte. */
   #peek(): number | undefined {
-    for (; this.#at < this.#bytes.length; this.#at++) {
+    for (; this.#at < this.#end; this.#at++) {
       const byte = this.#bytes[this.#at]!;
       if (byte > SPACE) return byte;
       if (byte === LINE_FEED || byte === CARRIAGE_RETURN) this.#hasLineBreaks = true;
       else if (byte !== SPACE && byte !== TAB) return byte;
     }
     return undefined;
+  }
+
+  #hasBytes(expected: Uint8Array): boolean {
+    const [bytes, at] = [this.#bytes, this.#at];
+    for (let i = 0; i < expected.length; i++) if (bytes[at + i] !== expected[i]) return false;
+    return true;
   }
 
   #has(ascii: string, at: number): boolean {

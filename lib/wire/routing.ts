@@ -5,36 +5,22 @@
  */
 
 import { parseState } from './after.js';
-import { isPosition } from './bytes.js';
+import { bufferOver, isPosition } from './bytes.js';
 import type { GapReason } from './client.js';
 import type { Entry } from './entry.js';
 import { readDelivered } from './entry-bytes.js';
+import { viewOf } from './entry-head.js';
 import { MalformedFrame } from './errors.js';
 import { fail, list, text, uint } from './fields.js';
-import type { NodeId } from './ids.js';
 import { LIMITS } from './limits.js';
 import { type LoadReport, packReport, unpackReport } from './load-report.js';
 
 /** Numbers from here on belong to this family. */
 export const ROUTING_FROM = 40;
 
-/** A publish on its way to the owner of its channel. */
-export interface Forward {
-  readonly type: 'forward';
-  /** The sender's number for the publish, which the answer repeats; 0 for an ephemeral message, which gets no answer. */
-  readonly req: number;
-  /** Number of nodes that have forwarded it, including the sender. */
-  readonly hops: number;
-  /** The time since the first attempt to publish it. */
-  readonly ageMs: number;
-  /** For an ephemeral message that only the readers on this node get, whichever node owns the channel. */
-  readonly toNode: NodeId | null;
-  /** The entry, without a place. */
-  readonly bytes: Buffer;
-}
-
 export type RoutingMessage =
-  | Forward
+  /** Publishes on their way to the owners of their channels, see forwards.ts. */
+  | { type: 'forwards'; bytes: Uint8Array }
   /** The answers to forwarded publishes, see answers.ts. */
   | { type: 'answers'; bytes: Uint8Array }
   /** The sender has readers of the channel and asks for its entries after a position or `now`. `streamId` is new. */
@@ -125,8 +111,8 @@ export function encodeRouting(m: RoutingMessage): EncodedMessage {
         m.complete,
         m.isSearching,
       ];
-    case 'forward':
-      return [57, m.req, m.hops, m.ageMs, m.toNode, m.bytes];
+    case 'forwards':
+      return [57, m.bytes];
     case 'answers':
       return [56, m.bytes];
     case 'move-ask':
@@ -220,10 +206,8 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
         isSearching: bool(e[8]),
       };
     }
-    case 57: {
-      const toNode = e[4] === null ? null : (text(e[4], LIMITS.publisherBytesMax) as NodeId);
-      return { type: 'forward', req: uint(e[1]), hops: uint(e[2]), ageMs: uint(e[3]), toNode, bytes: bytes(e[5]) };
-    }
+    case 57:
+      return { type: 'forwards', bytes: bytes(e[1]) };
     case 56:
       return { type: 'answers', bytes: bytes(e[1]) };
     case 60:
@@ -244,7 +228,7 @@ export function decodeRouting(e: EncodedMessage): RoutingMessage {
 /** Each entry is its bytes and then `others`, which belongs to the position of the reader that gets it. */
 function packEntries(entries: readonly Entry[]): unknown[] {
   const packed: unknown[] = [];
-  for (const entry of entries) packed.push(entry.bytes, entry.others);
+  for (const entry of entries) packed.push(viewOf(entry), entry.others);
   return packed;
 }
 
@@ -269,7 +253,7 @@ function position(value: unknown): string {
 
 function bytes(value: unknown): Buffer {
   if (!(value instanceof Uint8Array)) fail('not bytes');
-  return Buffer.isBuffer(value) ? value : Buffer.from(value.buffer, value.byteOffset, value.length);
+  return bufferOver(value);
 }
 
 function oneOf<T extends string>(values: readonly T[], value: unknown): T {

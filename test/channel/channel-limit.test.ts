@@ -2,7 +2,7 @@ import test from 'ava';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Slices } from '../../lib/core/slices.js';
-import { bytesOf } from '../../lib/wire/entry-bytes.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { withEdit } from '../sim/edited.js';
 
@@ -22,7 +22,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
     store.append(
       log,
       channel,
-      bytesOf({ channel: name, user: '', publisher: '', explicitId: `${i}`, seq: 0, data: '1' }),
+      newEntry({ channel: name, user: '', publisher: '', explicitId: `${i}`, seq: 0, data: '1' }),
       i,
     );
     channel.setDelivered(channel.partOf(log), i);

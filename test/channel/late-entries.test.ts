@@ -7,7 +7,7 @@ import { ChannelStore } from '../../lib/core/channel/store.js';
 import { offsetOf } from '../../lib/core/memory/segments.js';
 import { Slices } from '../../lib/core/slices.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
-import { bytesOf, EntryReader } from '../../lib/wire/entry-bytes.js';
+import { EntryReader, newEntry } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 
 /** For a message with a number `seq`. Its id is then `publisher.<seq>`. */
@@ -31,7 +31,7 @@ function entryIn(log: string, time: number, message: Partial<NewMessage>): { log
   const ownLog = store.addLog(log as LogId, slot, { node: 'n' as NodeId, generation: 1 }, 0, true);
   const channel = store.addChannel('room', slot, 0);
   const full = { channel: 'room', user: '', publisher: '', explicitId: `id-${log}`, seq: 0, data: '1', ...message };
-  store.append(ownLog, channel, bytesOf(full), 0);
+  store.append(ownLog, channel, newEntry(full), 0);
   const address = channel.at(0)!;
   const { buffer } = store.entries.segmentOf(address)!;
   const at = offsetOf(address);

@@ -85,7 +85,7 @@ test('a flush sends forwarded publishes first, then messages to readers, and ans
   cluster.publish(owner, '@alice', 2);
   cluster.publish(owner, remoteRoom, 3);
   cluster.run(1);
-  t.deepEqual(sent.slice(0, 2), ['forward', '2 messages']);
+  t.deepEqual(sent.slice(0, 2), ['forwards', '2 messages']);
 });
 
 test('a client at the wrong node is redirected to the owner of its own channel', (t) => {

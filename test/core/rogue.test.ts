@@ -1,7 +1,7 @@
 /** The worst that a malicious member can do. It knows the cluster secret, and can send anything. */
 import test from 'ava';
 import { signedBytes } from '../../lib/core/membership/record.js';
-import { bytesOf } from '../../lib/wire/entry-bytes.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { encodeMembership, type MemberRecord } from '../../lib/wire/membership.js';
 import { encodeFrame } from '../../lib/wire/peer-frame.js';
@@ -9,6 +9,7 @@ import { encodeReplication } from '../../lib/wire/replication.js';
 import { type EncodedMessage, encodeRouting } from '../../lib/wire/routing.js';
 import { Inspection } from '../sim/delivery/inspection.js';
 import { fakeSignature, idOfNumber, keyOfNumber } from '../sim/membership/member-program.js';
+import { encodeForwards } from '../wire/forwards-of.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 /** Sends a message from the rogue to every other live node. */
@@ -69,12 +70,8 @@ for (const [what, data] of [
     const cluster = new TestCluster();
     cluster.startAll(3);
     cluster.refusals = [];
-    const bytes = bytesOf({ channel: 'room', user: '', explicitId: 'planted', publisher: '', seq: 0, data });
-    sendToAll(
-      cluster,
-      cluster.nodes[2]!,
-      encodeRouting({ type: 'forward', req: 1, hops: 1, ageMs: 0, toNode: null, bytes }),
-    );
+    const entry = newEntry({ channel: 'room', user: '', explicitId: 'planted', publisher: '', seq: 0, data });
+    sendToAll(cluster, cluster.nodes[2]!, encodeRouting({ type: 'forwards', bytes: encodeForwards({ entry }) }));
     cluster.run(1_000);
     t.deepEqual(cluster.refusals, []);
     const stored = cluster.nodes.flatMap(({ core }) => [...new Inspection(core.channels).entries()]);

@@ -1,14 +1,14 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { offsetOf, Segments } from '../../lib/core/memory/segments.js';
-import { bytesOf, EntryReader, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { EntryReader, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
 import type { LogId } from '../../lib/wire/ids.js';
 
 const LOG = 'AAAAAAAA' as LogId;
 
 /** Adds entry `s` of the log, and returns its address in the segments. */
 function write(segments: Segments, s: number, data: string): number {
-  const message = bytesOf({ channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data });
+  const message = newEntry({ channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data });
   const segment = segments.segmentWithRoom(roomFor(message));
   const place = { slot: 1, log: LOG, s, previous: s - 1, stamp: s, isFirst: false };
   return segments.addWritten(segment, placeEntry(segment.buffer, segment.end, message, place));

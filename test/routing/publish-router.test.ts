@@ -4,10 +4,10 @@ import { PublishRouter, ROUTING_LIMITS } from '../../lib/core/routing/publish-ro
 import type { AppendResult, EntryRequest } from '../../lib/core/types.js';
 import { AnswersReader, AnswersWriter } from '../../lib/wire/answers.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
-import { bytesOf, readForwarded } from '../../lib/wire/entry-bytes.js';
+import { newEntry, readForwarded } from '../../lib/wire/entry-bytes.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
-import type { Forward } from '../../lib/wire/routing.js';
+import { encodeForwards } from '../wire/forwards-of.js';
 
 const ME = 'me' as NodeId;
 const B = 'b' as NodeId;
@@ -38,7 +38,7 @@ class RouterHarness {
   readonly toReadersHere: string[] = [];
   readonly router = new PublishRouter({
     self: ME,
-    send: (to, { req, hops, bytes }) => void this.forwarded.push({ to, req, hops, id: readForwarded(bytes)!.id }),
+    forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
     answer: (to, req, result, isDelegated) => {
       const m = new AnswersReader(encodeAnswer(req, result, isDelegated));
       m.next();
@@ -81,9 +81,9 @@ class RouterHarness {
 }
 
 /** What a node sends that got the publish after this many `hops`. */
-function forwardOf(publish: NewMessage & { hops: number; toNode?: NodeId }, req: number): Forward {
+function forwardOf(publish: NewMessage & { hops: number; toNode?: NodeId }, req: number): Uint8Array {
   const { hops, toNode = null } = publish;
-  return { type: 'forward', req, hops: hops + 1, ageMs: 0, toNode, bytes: bytesOf(publish) };
+  return encodeForwards({ req, hops: hops + 1, toNode, entry: newEntry(publish) });
 }
 
 function encodeAnswer(req: number, result: AppendResult, isDelegated: boolean): Uint8Array {
@@ -117,7 +117,7 @@ test('a node that wakes from a pause neither stores nor passes on what was forwa
   const publish = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1', hops: 0 };
   for (const owner of [ME, B]) {
     harness.owner = owner;
-    harness.router.onForward(C, forwardOf(publish, 1), 0);
+    harness.router.onForwards(C, forwardOf(publish, 1), 0);
   }
   t.deepEqual([harness.appended, harness.forwarded], [[], []]);
   t.deepEqual(
@@ -191,10 +191,10 @@ test('a publish is forwarded a second time only if the first node has no link to
   t.is(harness.forwarded[0]!.hops, ROUTING_LIMITS.hopsMax, 'the owner must not forward it');
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
   // B has no link to C
-  harness.router.onForward(B, forwardOf(publish, 9), 0);
+  harness.router.onForwards(B, forwardOf(publish, 9), 0);
   t.is(harness.forwarded[1]!.hops, ROUTING_LIMITS.hopsMax);
   // B takes this node for the owner, and an owner must not forward
-  harness.router.onForward(B, forwardOf({ ...publish, hops: 1 }, 10), 0);
+  harness.router.onForwards(B, forwardOf({ ...publish, hops: 1 }, 10), 0);
   const result = { ok: false, code: 'moved', message: 'the slot is moving to another node' } as const;
   t.deepEqual(harness.answered, [{ to: B, req: 10, result, isDelegated: false }]);
 });
@@ -220,9 +220,9 @@ test('a restarted node gets no answers to publishes of its previous process, bec
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 1, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForward(B, forwardOf(publish, 7), 0);
+  harness.router.onForwards(B, forwardOf(publish, 7), 0);
   harness.router.onPeerReset(B);
-  harness.router.onForward(B, forwardOf({ ...publish, explicitId: 'y' }, 7), 0);
+  harness.router.onForwards(B, forwardOf({ ...publish, explicitId: 'y' }, 7), 0);
   harness.appended[0]!.done(OK);
   t.deepEqual(harness.answered, []);
   harness.appended[1]!.done({ ...OK, id: 'y' });
@@ -251,7 +251,7 @@ test('after a delegated answer, the owner repeats a success only if the other no
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForward(B, forwardOf(publish, 7), 0);
+  harness.router.onForwards(B, forwardOf(publish, 7), 0);
   const [request] = harness.appended;
   t.is(request!.ackDelegate!.node, B);
   request!.ackDelegate!.delegate(STORED);
@@ -265,7 +265,7 @@ test('a failure is reported to the publisher even if the answer was delegated', 
   const harness = new RouterHarness();
   harness.owner = ME;
   const publish = { hops: 0, channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-  harness.router.onForward(B, forwardOf(publish, 7), 0);
+  harness.router.onForwards(B, forwardOf(publish, 7), 0);
   harness.appended[0]!.ackDelegate!.delegate(STORED);
   harness.appended[0]!.done(MOVED);
   t.deepEqual(harness.answered[1], { to: B, req: 7, result: MOVED, isDelegated: false });
@@ -323,7 +323,7 @@ test('an ephemeral message for the readers on one node goes directly there, whic
     seq: 0,
     data: '1',
   } as const;
-  harness.router.onForward(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
+  harness.router.onForwards(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
   t.deepEqual(harness.toReadersHere, ['here', 'from c']);
   t.deepEqual(harness.toAllReaders, []);
 });
@@ -331,8 +331,8 @@ test('an ephemeral message for the readers on one node goes directly there, whic
 test('an ephemeral message is forwarded at most twice', (t) => {
   const harness = new RouterHarness();
   const message = { channel: 'room', user: '', explicitId: 'typing', publisher: '', seq: 0, data: '1' } as const;
-  harness.router.onForward(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
-  harness.router.onForward(C, forwardOf({ ...message, hops: 1, kind: 'ephemeral' }, 2), 0);
+  harness.router.onForwards(C, forwardOf({ ...message, hops: 0, kind: 'ephemeral' }, 1), 0);
+  harness.router.onForwards(C, forwardOf({ ...message, hops: 1, kind: 'ephemeral' }, 2), 0);
   t.deepEqual(
     harness.forwarded.map(({ to, hops }) => ({ to, hops })),
     [{ to: B, hops: 2 }],

@@ -4,7 +4,9 @@ import {
   bytesOf,
   EntryReader,
   NO_PLACE,
+  newEntry,
   placeEntry,
+  readAgain,
   readDelivered,
   readForwarded,
   roomFor,
@@ -55,8 +57,8 @@ test('an entry is read as written, and takes no more space than reserved', (t) =
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
       // as if another entry came first
       const start = 8;
-      const buffer = Buffer.alloc(start + roomFor(bytesOf(message)));
-      const end = placeEntry(buffer, start, bytesOf(message), place);
+      const buffer = Buffer.alloc(start + roomFor(newEntry(message)));
+      const end = placeEntry(buffer, start, newEntry(message), place);
       const entry = new EntryReader().readChecked(buffer, start, end);
       const { channel, user, explicitId, publisher, seq, data, kind, s, slot, log, stamp, previous, isFirst } = entry;
       t.true(end <= buffer.length && lengthAt(buffer, start) === end - start);
@@ -81,8 +83,8 @@ test('an entry is read as written, and takes no more space than reserved', (t) =
 test('an erased entry keeps its channel, `seq` and length, but no data', (t) => {
   fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, (message, place) => {
-      const buffer = Buffer.alloc(roomFor(bytesOf(message)));
-      const end = placeEntry(buffer, 0, bytesOf(message), place);
+      const buffer = Buffer.alloc(roomFor(newEntry(message)));
+      const end = placeEntry(buffer, 0, newEntry(message), place);
       new EntryReader().read(buffer, 0).erase();
       const { isErased, length, channel, seq, data } = new EntryReader().readChecked(buffer, 0, end);
       t.deepEqual([isErased, length, channel, seq, data], [true, end, message.channel, message.seq, 'null']);
@@ -96,8 +98,8 @@ test('an entry with one changed byte is refused as malformed, or read as a diffe
   let refused = 0;
   fc.assert(
     fc.property(fc.oneof(withId, numbered), anyPlace, fc.nat(), fc.nat(255), (message, place, index, value) => {
-      const buffer = Buffer.alloc(roomFor(bytesOf(message)));
-      const end = placeEntry(buffer, 0, bytesOf(message), place);
+      const buffer = Buffer.alloc(roomFor(newEntry(message)));
+      const end = placeEntry(buffer, 0, newEntry(message), place);
       buffer[index % end] = value;
       try {
         const entry = new EntryReader().readChecked(buffer, 0, end);
@@ -119,7 +121,7 @@ test('tagged fields follow the kind, and an unknown tag is skipped', (t) => {
   const bytes = bytesOf({ ...MESSAGE, key: 'k', replaces: 'é' });
   t.is(bytes.toString('hex', bytes.length - 9), '8081016b0202c3a931');
   bytes[bytes.length - 8] = 0xff;
-  t.like(readForwarded(bytes), { key: undefined, replaces: 'é', kind: undefined, data: '1' });
+  t.like(readForwarded({ buffer: bytes, start: 0 }), { key: undefined, replaces: 'é', kind: undefined, data: '1' });
 });
 
 test('a peer must not forward an entry that has a place, or names that no node accepts', (t) => {
@@ -131,9 +133,8 @@ test('a peer must not forward an entry that has a place, or names that no node a
     bytesOf({ ...MESSAGE, explicitId: 'i'.repeat(129) }),
     bytesOf({ ...MESSAGE, publisher: 'a"b', seq: 1 }),
     bytesOf(MESSAGE).subarray(0, -1),
-    Buffer.concat([bytesOf(MESSAGE), Buffer.alloc(1)]),
   ]) {
-    t.throws(() => readForwarded(bytes), { message: /^malformed/ });
+    t.throws(() => readForwarded({ buffer: bytes, start: 0 }), { message: /^malformed/ });
   }
 });
 
@@ -146,15 +147,23 @@ test('an entry for readers must be of their channel, and of a log whose name nee
 test('each tagged field is carried by itself', (t) => {
   for (const { name, parse } of TAGGED_FIELDS) {
     const field = { [name]: parse('1') };
-    t.like(readForwarded(bytesOf({ ...MESSAGE, ...field })), field);
+    t.like(readForwarded(newEntry({ ...MESSAGE, ...field })), field);
   }
 });
 
 test('an entry is the same whether it gets its place at once or later, however far back the previous one is', (t) => {
-  const unplaced = bytesOf(MESSAGE);
+  const unplaced = newEntry(MESSAGE);
   for (const back of [1, 127, 128, 2 ** 14, 2 ** 21, 2 ** 28 - 1, 2 ** 28, 2 ** 32 - 2]) {
     const place = { ...NO_PLACE, s: back + 1, previous: 1 };
     const buffer = Buffer.alloc(roomFor(unplaced));
     t.deepEqual(buffer.subarray(0, placeEntry(buffer, 0, unplaced, place)), bytesOf(MESSAGE, place));
   }
+});
+
+test('new entries of any size share buffers without overwriting each other', (t) => {
+  const entries = Array.from({ length: 300 }, (_, i) =>
+    newEntry({ ...MESSAGE, explicitId: `${i}`, data: `"${'€'.repeat(i * 13)}"`, ...(i % 2 && { key: 'k' }) }),
+  );
+  for (const entry of entries) t.deepEqual(readAgain(entry, 'room'), entry);
+  t.is(entries[0]!.buffer.length, entries[20]!.buffer.length);
 });

@@ -81,3 +81,10 @@ test('a frame, whole or damaged, is accepted and read as by JSON.parse', (t) => 
     { numRuns: 1_500, seed: 1 },
   );
 });
+
+test('what follows the end of the data does not count', (t) => {
+  for (const text of ['12.5e+3', '-1', 'true', '"a\\"\\u00e9"', '[1,{"a":null}]']) {
+    const bytes = Buffer.from(`x${text}1`);
+    for (let end = 1; end <= bytes.length; end++) t.is(isData(bytes, 1, end), isData(bytes.toString('utf8', 1, end)));
+  }
+});

@@ -3,10 +3,11 @@ import test from 'ava';
 import fc from 'fast-check';
 import { Unpackr } from 'msgpackr';
 import { frameFromV1, frameToV1 } from '../../lib/node/links/legacy-v1.js';
-import { bytesOf, readForwarded } from '../../lib/wire/entry-bytes.js';
+import { newEntry, readForwarded } from '../../lib/wire/entry-bytes.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { decodeFrame, encodeFrame } from '../../lib/wire/peer-frame.js';
-import { decodeRouting, type EncodedMessage, encodeRouting, type Forward } from '../../lib/wire/routing.js';
+import { decodeRouting, type EncodedMessage } from '../../lib/wire/routing.js';
+import { decodeForwards, encodeForwards } from './forwards-of.js';
 
 const unpackr = new Unpackr({ useRecords: false });
 const unpack = (hex: string): EncodedMessage => unpackr.unpack(Buffer.from(hex, 'hex'));
@@ -19,12 +20,11 @@ const FORWARDS = Buffer.from(
   'hex',
 );
 const MESSAGE = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
-const FORWARD = { type: 'forward', req: 1, hops: 1, ageMs: 0, toNode: null } as const;
 
-test('a batch of forwarded publishes becomes one message for each', (t) => {
-  const forwards = fromV1([55, FORWARDS]).map(decodeRouting) as Forward[];
+test('a batch of forwarded publishes is translated', (t) => {
+  const forwards = decodeForwards(fromV1([55, FORWARDS])[0]![1] as Uint8Array);
   t.like(
-    forwards.map((forward) => ({ ...forward, ...readForwarded(forward.bytes) })),
+    forwards.map((forward) => ({ ...forward, ...readForwarded(forward.entry) })),
     [
       { req: 5, hops: 1, ageMs: 0, channel: 'room:1', id: 'pub.7', data: '{"a":1}' },
       { req: 205, hops: 2, ageMs: 1, channel: 'é', id: 'x', publisher: '', data: '"ü"' },
@@ -49,14 +49,14 @@ test('any forwarded publish is the same after a round trip', (t) => {
     kind: fc.constantFrom(undefined, 'end', 'failure', 'deletion'),
   });
   const forward = fc.oneof(
-    fc.tuple(stored, fc.integer({ min: 1 }), fc.nat()).map(([m, req, ageMs]) => ({ req, ageMs, bytes: bytesOf(m) })),
+    fc.tuple(stored, fc.integer({ min: 1 }), fc.nat()).map(([m, req, ageMs]) => ({ req, ageMs, entry: newEntry(m) })),
     fc.tuple(fc.record(common), fc.constantFrom(null, 'a-node-id' as NodeId)).map(([m, toNode]) => {
-      return { req: 0, toNode, bytes: bytesOf({ ...MESSAGE, ...m, kind: 'ephemeral' }) };
+      return { req: 0, toNode, entry: newEntry({ ...MESSAGE, ...m, kind: 'ephemeral' }) };
     }),
   );
   fc.assert(
     fc.property(forward, (fields) => {
-      const sent = encodeRouting({ ...FORWARD, ...fields });
+      const sent = [57, encodeForwards(fields)];
       t.deepEqual(fromV1(...toV1(sent)), [sent]);
     }),
     { seed: 1 },
@@ -100,7 +100,7 @@ test('an entry with invalid data is read as an erased one, and an end stays an e
 });
 
 test('a publish with a tagged field is not forwarded to a node that would drop the field', (t) => {
-  t.deepEqual(toV1(encodeRouting({ ...FORWARD, bytes: bytesOf({ ...MESSAGE, key: 'k' }) })), []);
+  t.deepEqual(toV1([57, encodeForwards({ entry: newEntry({ ...MESSAGE, key: 'k' }) })]), []);
 });
 
 test('a malformed message is left for the core to refuse', (t) => {

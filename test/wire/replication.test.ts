@@ -4,7 +4,7 @@
  */
 import test from 'ava';
 import { Packr } from 'msgpackr';
-import { bytesOf, EntryReader, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { EntryReader, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { PartWriter, readRemoved, readRun } from '../../lib/wire/push.js';
 import { decodeReplication, encodeReplication, type ReplicationMessage } from '../../lib/wire/replication.js';
@@ -34,7 +34,7 @@ const place = { slot: 300, log, s: 7, previous: 0, stamp: 1_700_000_000_000_000,
 
 test('the encoding of an entry is unchanged', (t) => {
   const hex = '2df8020000401e18240a0607000000002c01416243644566303106726f6f6d3a3103626f6203707562ac0222c3a922';
-  const unplaced = bytesOf(published);
+  const unplaced = newEntry(published);
   const buffer = Buffer.alloc(roomFor(unplaced));
   t.is(buffer.toString('hex', 0, placeEntry(buffer, 0, unplaced, place)), hex);
   const bytes = Buffer.from(hex, 'hex');

@@ -2,7 +2,8 @@ import test from 'ava';
 import { Packr } from 'msgpackr';
 import type { Entry, NewMessage } from '../../lib/wire/entry.js';
 import { bytesOf, NO_PLACE, readDelivered } from '../../lib/wire/entry-bytes.js';
-import type { LogId, NodeId } from '../../lib/wire/ids.js';
+import { lengthOf, viewOf } from '../../lib/wire/entry-head.js';
+import type { LogId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { decodeRouting, encodeRouting, type RoutingMessage } from '../../lib/wire/routing.js';
 
@@ -16,7 +17,7 @@ function entryWith(fields: Partial<NewMessage>, place = PLACE): Entry {
 
 const entry = entryWith({});
 const ephemeral = entryWith({ explicitId: 'x', publisher: '', kind: 'ephemeral' }, NO_PLACE);
-const hexOf = ({ bytes }: Entry): string => `c4${bytes.length.toString(16)}${bytes.toString('hex')}a0`;
+const hexOf = (of: Entry): string => `c4${lengthOf(of).toString(16)}${viewOf(of).toString('hex')}a0`;
 
 /** Messages of each type, and their encoding. Any format change fails here. */
 const GOLDEN: readonly [RoutingMessage, string][] = [
@@ -54,10 +55,7 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
     },
     '993b02a163c392a3616765a2317e90a2317ec3c2',
   ],
-  [
-    { type: 'forward', req: 5, hops: 1, ageMs: 9, toNode: 'n' as NodeId, bytes: Buffer.from('ab', 'hex') },
-    '9639050109a16ec401ab',
-  ],
+  [{ type: 'forwards', bytes: Buffer.from('ab', 'hex') }, '9239c401ab'],
   [{ type: 'answers', bytes: Buffer.from('ab', 'hex') }, '9238c401ab'],
   [{ type: 'move-ask', waiting: 7 }, '923c07'],
   [{ type: 'move-grant', count: 7, spreadMs: 250 }, '933d07ccfa'],
@@ -91,11 +89,11 @@ test('a malformed message is refused as a whole', (t) => {
     [50, 'c'.repeat(LIMITS.channelBytesMax + 1), 1],
     [50, 'c', -1],
     [50, 'c', 1.5],
-    [57, 1, 1, 0, null, 'text'],
+    [57, 'text'],
     [45, [['c']]],
     [58, 'c', 1, 0, [Buffer.alloc(3), '']],
-    [58, 'room:1', 1, 0, [entry.bytes]],
-    [58, 'room:1', 1, 0, [entry.bytes, '"']],
+    [58, 'room:1', 1, 0, [viewOf(entry)]],
+    [58, 'room:1', 1, 0, [viewOf(entry), '"']],
     [62, 7, 500],
     [62, 7, 500, 0, 0, 0, 1, 1e6],
     [48, 'c', 1, 'no-such-reason', '1~'],

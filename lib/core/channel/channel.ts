@@ -62,7 +62,8 @@ export class Channel {
   #hasUnseenRemovals = false;
   #isBehind = false;
   #isBeingTakenOver = false;
-  #lastEntryAt: number;
+  /** Starts as a number, or V8 would create an object for each value. */
+  #lastEntryAt = 0;
 
   constructor(name: string, slot: ParentSlot, limits: HistoryLimits, now: number) {
     this.name = name;
@@ -198,7 +199,8 @@ export class Channel {
   }
 
   findPart(log: SlotLog): ChannelPart | undefined {
-    return this.#parts.find((part) => part.log === log);
+    for (const part of this.#parts) if (part.log === log) return part;
+    return undefined;
   }
 
   partOf(log: SlotLog): ChannelPart {

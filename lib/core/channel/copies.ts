@@ -28,8 +28,8 @@ export class Copies {
   #lastRequest = 0;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
-  /** Results of `targetsOf`. */
-  readonly #targets = new Map<ParentSlot, readonly Peer[]>();
+  /** Results of `targetsOf`, by slot. */
+  #targets: (readonly Peer[] | undefined)[] = [];
 
   constructor(options: ChannelsOptions, self: LivePeer) {
     this.#options = options;
@@ -100,7 +100,7 @@ export class Copies {
     machines: number,
   ): { readonly gained: Slot[]; readonly lost: Slot[] } {
     this.#table = table;
-    this.#targets.clear();
+    this.#targets = new Array(table.owners.length);
     this.#changedAt = now;
     for (const peer of this.#peers.values()) peer.setLive(false);
     const others = live.filter(({ id }) => id !== this.self.id);
@@ -134,7 +134,7 @@ export class Copies {
   setNextTable(next: Table | null): boolean {
     if (this.#nextTable?.iteration === next?.iteration) return false;
     this.#nextTable = next;
-    this.#targets.clear();
+    this.#targets.fill(undefined);
     return true;
   }
 
@@ -187,8 +187,10 @@ export class Copies {
 
   /** Who gets what this node holds of the slot: the other holders if it is the owner, else the owner; and any extra copies. */
   targetsOf(slot: ParentSlot): readonly Peer[] {
-    const cached = this.#targets.get(slot);
-    if (cached !== undefined) return cached;
+    return this.#targets[slot.number] ?? this.#findTargets(slot);
+  }
+
+  #findTargets(slot: ParentSlot): readonly Peer[] {
     const { number } = slot;
     const ids =
       this.role(number) === ROLE.none
@@ -196,7 +198,7 @@ export class Copies {
         : [...this.#table!.holdersOf(number), ...(this.#nextTable?.holdersOf(number) ?? [])];
     const named = ids.flatMap((id) => (id === undefined || id === this.self.id ? [] : [this.peer(id)]));
     const targets = [...new Set([...named, ...(this.#extra.get(slot)?.keys() ?? [])])];
-    this.#targets.set(slot, targets);
+    this.#targets[number] = targets;
     return targets;
   }
 
@@ -205,7 +207,7 @@ export class Copies {
     const extra = this.#extra.get(slot) ?? new Map<Peer, number>();
     if (!extra.has(peer) && extra.size >= LIMITS.extraCopiesMax) return;
     this.#extra.set(slot, extra.set(peer, now + this.#options.extraCopyMs));
-    this.#targets.delete(slot);
+    this.#targets[slot.number] = undefined;
   }
 
   /** Ends the copies of `addExtraCopy` whose time is over. */
@@ -213,7 +215,7 @@ export class Copies {
     for (const [slot, extra] of this.#extra) {
       for (const [peer, until] of extra) if (until <= now) extra.delete(peer);
       if (extra.size === 0) this.#extra.delete(slot);
-      this.#targets.delete(slot);
+      this.#targets[slot.number] = undefined;
     }
   }
 
@@ -241,7 +243,8 @@ export class Copies {
     let needed = Math.max(1, this.#requiredHolders - 1);
     // while a node joins or leaves, the new holders have to keep up, so nothing is deferred
     if (this.#nextTable !== null || deferMs === 0) needed = targets.length;
-    const first = targets.find((peer) => peer.id === forwarder && peer.isPrompt(now, deferMs)) ?? null;
+    let first: Peer | null = null;
+    for (const peer of targets) if (peer.id === forwarder && peer.isPrompt(now, deferMs)) first = peer;
     if (first !== null) needed--;
     for (const peer of targets) {
       if (!peer.isUp) continue;
@@ -276,6 +279,6 @@ export class Copies {
     for (const { id } of gone) this.#peers.delete(id);
     for (const { logs } of slots) for (const log of logs) log.removePeers(gone);
     for (const extra of this.#extra.values()) for (const peer of gone) extra.delete(peer);
-    this.#targets.clear();
+    this.#targets.fill(undefined);
   }
 }

@@ -31,7 +31,6 @@ export class Deduplicator {
   #producers = 0;
   /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
   #forgottenSeenAt = 0;
-  #lastPublisher = '';
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
   readonly #slices: Slices;
@@ -224,9 +223,7 @@ export class Deduplicator {
       latest.seenAt = now;
       return latest;
     }
-    // all channels of a publisher share one string, to save memory
-    if (!entry.isOfPublisher(this.#lastPublisher)) this.#lastPublisher = entry.publisher;
-    return this.#producer(channel, entry.user, this.#lastPublisher, now);
+    return this.#producer(channel, entry.user, entry.publisher, now);
   }
 
   #producer(channel: Channel, user: string, publisher: string, now: number): Producer {

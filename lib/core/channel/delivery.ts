@@ -26,7 +26,7 @@ export class Delivery {
   readonly #copies: Copies;
   readonly #ports: ChannelsPorts;
   /** Logs in which more entries may be committed by now. */
-  #toRecheck = new Set<SlotLog>();
+  #toRecheck: SlotLog[] = [];
   /** Channels to go through for entries that can be delivered: see `Channel.isBehind`. */
   #behind = new Set<Channel>();
   /** Channels that stay behind until more of their slot is committed. */
@@ -61,12 +61,14 @@ export class Delivery {
   }
 
   get hasWork(): boolean {
-    return this.#toRecheck.size > 0 || this.#behind.size > 0 || this.#gaps.size > 0;
+    return this.#toRecheck.length > 0 || this.#behind.size > 0 || this.#gaps.size > 0;
   }
 
   /** Call it when a peer has confirmed more of the log, or when its holders have changed. */
   recheckCommit(log: SlotLog): void {
-    if (log.slot.isServed) this.#toRecheck.add(log);
+    if (log.needsRecheck || !log.slot.isServed) return;
+    log.needsRecheck = true;
+    this.#toRecheck.push(log);
   }
 
   /** An entry came from another node. */
@@ -124,9 +126,10 @@ export class Delivery {
       for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
       this.#heldUp.delete(log.slot);
     }
-    // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
-    if (this.#toRecheck.size > 0) this.#toRecheck = new Set();
+    for (const log of this.#toRecheck) log.needsRecheck = false;
+    this.#toRecheck = [];
     for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
+    // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
     if (this.#behind.size > 0) this.#behind = new Set();
     this.#flushOutgoing(now);
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);

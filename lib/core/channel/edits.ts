@@ -4,7 +4,7 @@
  */
 import { type Entry, messageIdOf, shownFieldsOf } from '../../wire/entry.js';
 import { bytesOf, NO_PLACE, readDelivered } from '../../wire/entry-bytes.js';
-import { stampAt } from '../../wire/entry-head.js';
+import { stampOf } from '../../wire/entry-head.js';
 import type { Channel } from './channel.js';
 import { editOf } from './entries.js';
 import type { ChannelStore } from './store.js';
@@ -47,12 +47,8 @@ export function newestEdit(store: ChannelStore, channel: Channel, user: string, 
 /** The message in its own place, but with the data of its newest edit. */
 export function withNewestEdit(store: ChannelStore, channel: Channel, message: Entry): Entry {
   const edit = message.kind === undefined ? newestEdit(store, channel, message.user, message.id) : undefined;
-  if (edit === undefined || stampAt(edit.bytes, 0) < stampAt(message.bytes, 0)) return message;
+  if (edit === undefined || stampOf(edit) < stampOf(message)) return message;
   const fields = { ...message, data: edit.data, edited: edit.time, version: shownFieldsOf(edit)!.version! };
   const { logId: log, s, others } = message;
-  return readDelivered(
-    bytesOf(fields, { ...NO_PLACE, log, s, stamp: stampAt(message.bytes, 0) }),
-    channel.name,
-    others,
-  );
+  return readDelivered(bytesOf(fields, { ...NO_PLACE, log, s, stamp: stampOf(message) }), channel.name, others);
 }

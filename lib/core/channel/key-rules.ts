@@ -1,5 +1,6 @@
 /** Decides at the owner whether a message may set a key, or edit or delete another message. */
 import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
+import { lengthOf } from '../../wire/entry-head.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
 import { findMessage, idEditedBy } from './edits.js';
 import { KEY_BYTES } from './keys.js';
@@ -24,7 +25,7 @@ export function refusalOfKey({ keys }: ChannelStore, key: string, entry: Entry):
   const limit = keys.limitOf(entry.channel);
   if (!hasValue && !isRemoval && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
-  const growth = (isRemoval ? 0 : entry.bytes.length) - (old === undefined ? -KEY_BYTES : old.length);
+  const growth = (isRemoval ? 0 : lengthOf(entry)) - (old === undefined ? -KEY_BYTES : old.length);
   return growth <= 0 || keys.hasRoomFor(growth) ? null : MEMORY_FULL;
 }
 

@@ -4,7 +4,7 @@
  */
 import { type Entry, messageIdOf } from '../../wire/entry.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
-import { markKept } from '../../wire/entry-head.js';
+import { markKept, viewOf } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
 import type { Pieces } from '../memory/pieces.js';
 import { matches } from '../pattern.js';
@@ -168,7 +168,7 @@ export class KeyStore {
       return false;
     // memory of its own, because a small part of a shared buffer would hold all of that buffer
     const bytes = Buffer.allocUnsafeSlow(entry.length);
-    entry.bytes.copy(bytes);
+    viewOf(entry).copy(bytes);
     markKept(bytes, 0);
     const copy = this.#reader.read(bytes, 0);
     if (isErased) copy.erase();

@@ -22,6 +22,7 @@ export interface ParentSlot {
 /** What a log knows of a node that holds a copy of it (peer.ts). */
 export interface Replica {
   readonly generation: Generation;
+  /** Rises with each new generation too. */
   readonly resetCount: number;
   readonly isUp: boolean;
   readonly seemsAlive: boolean;
@@ -32,6 +33,8 @@ export class SlotLog {
   readonly slot: ParentSlot;
   /** This process writes the log. */
   readonly isOwn: boolean;
+  /** More may be committed by now. Only `Delivery` sets it. */
+  needsRecheck = false;
   /** The process that writes the log. Null if this node knows only that retention on another node removed entries of it. */
   #writer: Writer | null;
   #end = 0;
@@ -190,6 +193,8 @@ export class SlotLog {
 export class ReplicaProgress {
   readonly log: SlotLog;
   readonly peer: Replica;
+  /** It waits in the peer's queue. Only `Peer` sets it. */
+  isQueued = false;
   #generation: Generation;
   #resetCount: number;
   #match = 0;
@@ -208,7 +213,8 @@ export class ReplicaProgress {
 
   /** The peer's current process has confirmed the log up to here. */
   get match(): number {
-    return this.#generation === this.peer.generation ? this.#match : 0;
+    this.#refresh();
+    return this.#match;
   }
 
   /** The next entry to send. */
@@ -264,12 +270,12 @@ export class ReplicaProgress {
   /** Resets what is uncertain after a new process or a new link of the peer. */
   #refresh(): void {
     const { peer } = this;
+    if (this.#resetCount === peer.resetCount) return;
     if (this.#generation !== peer.generation) {
       this.#generation = peer.generation;
       this.#match = 0;
       this.#isMatchKnown = false;
     }
-    if (this.#resetCount === peer.resetCount) return;
     this.#resetCount = peer.resetCount;
     this.#next = this.#match + 1;
     this.#knowsWriter = false;

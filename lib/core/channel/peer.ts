@@ -13,6 +13,12 @@ import type { WaitingPublish } from './waiting-publish.js';
 /** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
 
+/** The number of a log's last entry in a push. */
+export interface LastEntry {
+  readonly progress: ReplicaProgress;
+  readonly s: number;
+}
+
 /** A push (one frame with entries) that the peer has not confirmed yet. */
 export interface Batch {
   readonly number: number;
@@ -20,8 +26,7 @@ export interface Batch {
   /** How many of them are from the backlog. */
   readonly backlogBytes: number;
   readonly sentAt: number;
-  /** The number of the last entry in the push, for each log. */
-  readonly lastEntries: ReadonlyMap<ReplicaProgress, number>;
+  readonly lastEntries: readonly LastEntry[];
   /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
   readonly delegated: readonly WaitingPublish[];
 }
@@ -33,7 +38,7 @@ export class Peer implements Replica {
   #isLive = false;
   /** Rises when what was sent before may be lost: with each new or broken link, and each new process of the peer. */
   #resetCount = 0;
-  #queuedLogs = new Set<ReplicaProgress>();
+  #queuedLogs: ReplicaProgress[] = [];
   /** When the queued logs have to be sent. */
   #dueAt = Number.POSITIVE_INFINITY;
   /** Slots of which the peer lacks older entries, for which nobody waits. They are sent in steps, the next at `#backlogAt`. */
@@ -110,12 +115,13 @@ export class Peer implements Replica {
   /** The peer gets what it lacks of the log at `dueAt`, or earlier, with a confirmation or another log. */
   queueLog(progress: ReplicaProgress, dueAt: number): void {
     if (dueAt < this.#dueAt) this.#dueAt = dueAt;
-    this.#queuedLogs.add(progress);
+    if (!progress.isQueued) this.#queuedLogs.push(progress);
+    progress.isQueued = true;
   }
 
   /** When to send the queued logs. Infinity if there are none, or while the window is full of unconfirmed pushes. */
   get dueAt(): number {
-    if (!this.#isUp || this.#queuedLogs.size === 0 || this.windowBytes <= 0) return Number.POSITIVE_INFINITY;
+    if (!this.#isUp || this.#queuedLogs.length === 0 || this.windowBytes <= 0) return Number.POSITIVE_INFINITY;
     // a confirmation is about to wake the peer anyway, so deferred entries go with it
     return this.#toConfirm > 0 ? 0 : this.#dueAt;
   }
@@ -125,9 +131,10 @@ export class Peer implements Replica {
     return LIMITS.pushWindowBytes - this.#bytesInFlight;
   }
 
-  takeQueuedLogs(): Iterable<ReplicaProgress> {
+  takeQueuedLogs(): readonly ReplicaProgress[] {
     const queued = this.#queuedLogs;
-    this.#queuedLogs = new Set();
+    for (const progress of queued) progress.isQueued = false;
+    this.#queuedLogs = [];
     this.#dueAt = Number.POSITIVE_INFINITY;
     return queued;
   }
@@ -211,7 +218,7 @@ export class Peer implements Replica {
   takeMessages(): ReplicationMessage[] {
     const messages: ReplicationMessage[] = [];
     if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
-    const offers = [...this.#offers].map((log) => log.held);
+    const offers = this.#offers.size === 0 ? [] : [...this.#offers].map((log) => log.held);
     for (let i = 0; i < offers.length; i += LIMITS.digestItemsMax) {
       messages.push({ type: 'offer', held: offers.slice(i, i + LIMITS.digestItemsMax) });
     }

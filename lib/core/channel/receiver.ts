@@ -3,7 +3,7 @@
  * It reads the journal in the same way. An entry is accepted only if it directly follows the last one held of its log.
  * Otherwise all further entries of its slot in this push are refused too, so that no message is stored without those before it.
  */
-import { isLogId, malformed } from '../../wire/bytes.js';
+import { bufferOver, isLogId, malformed } from '../../wire/bytes.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
@@ -58,7 +58,7 @@ export class Receiver {
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): void {
-    const bytes = Buffer.from(pushed.buffer, pushed.byteOffset, pushed.byteLength);
+    const bytes = bufferOver(pushed);
     this.#run = null;
     if (this.#refused.size > 0) this.#refused = new Set();
     for (let at = 0; at < bytes.length; ) {
@@ -176,7 +176,7 @@ export class Receiver {
   onConfirm(peer: Peer, batch: number, refused: readonly HeldLog[], now: number): void {
     const refusedSlots = new Set(refused.map(({ slot }) => slot));
     for (const { lastEntries, delegated } of peer.takeConfirmed(batch)) {
-      for (const [progress, s] of lastEntries) {
+      for (const { progress, s } of lastEntries) {
         if (refusedSlots.has(progress.log.slot.number)) continue;
         progress.onConfirmed(s);
         this.#delivery.recheckCommit(progress.log);

@@ -8,7 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
 import type { ReplicaProgress, SlotLog } from './log.js';
-import type { Peer } from './peer.js';
+import type { LastEntry, Peer } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
@@ -47,7 +47,9 @@ export class Sender {
   }
 
   nextWakeAt(): number {
-    return Math.min(...Array.from(this.#copies.peers, dueAtOf));
+    let wakeAt = Number.POSITIVE_INFINITY;
+    for (const peer of this.#copies.peers) wakeAt = Math.min(wakeAt, dueAtOf(peer));
+    return wakeAt;
   }
 
   flush(now: number): void {
@@ -61,7 +63,7 @@ export class Sender {
 
   #push(peer: Peer, now: number): void {
     const bytesMax = Math.min(peer.windowBytes, LIMITS.pushBytes);
-    const lastEntries = new Map<ReplicaProgress, number>();
+    const lastEntries: LastEntry[] = [];
     for (const progress of peer.takeQueuedLogs()) {
       const { log } = progress;
       const slot = this.#store.slot(log.slot.number);
@@ -100,7 +102,7 @@ export class Sender {
     return !this.#copies.table?.members.some(({ id, live }) => live && id === peer.id);
   }
 
-  #addBacklog(peer: Peer, lastEntries: Map<ReplicaProgress, number>, now: number): void {
+  #addBacklog(peer: Peer, lastEntries: LastEntry[], now: number): void {
     let bytesMax = this.#pieces.length + COPY_STEP_BYTES;
     for (const slot of peer.backlog) {
       if (this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.onBacklogSent(slot);
@@ -112,12 +114,7 @@ export class Sender {
   }
 
   /** The usual case: adds recent entries that directly follow what the peer has. Returns false if the peer may lack more. */
-  #addRecent(
-    slot: SlotState,
-    progress: ReplicaProgress,
-    bytesMax: number,
-    lastEntries: Map<ReplicaProgress, number>,
-  ): boolean {
+  #addRecent(slot: SlotState, progress: ReplicaProgress, bytesMax: number, lastEntries: LastEntry[]): boolean {
     const { log, next } = progress;
     const { entries } = this.#store;
     // if the peer lacks entries of other logs too, all of them must be sent in the order of their stamps (times)
@@ -131,13 +128,13 @@ export class Sender {
     }
     if (s > next) {
       progress.onSentUpTo(s - 1);
-      lastEntries.set(progress, s - 1);
+      lastEntries.push({ progress, s: s - 1 });
     }
     return s > log.end;
   }
 
   /** Adds as much as fits of what the peer lacks of the slot. Returns false if more is left. */
-  #addSlot(peer: Peer, slot: SlotState, bytesMax: number, lastEntries: Map<ReplicaProgress, number>): boolean {
+  #addSlot(peer: Peer, slot: SlotState, bytesMax: number, lastEntries: LastEntry[]): boolean {
     const logsToAskAbout = slot
       .logsToSend(peer)
       .filter(({ isMatchKnown, log }) => !isMatchKnown && log.count > ASK_ABOVE_ENTRIES);
@@ -145,7 +142,7 @@ export class Sender {
     // the peer's answer will queue the slot again
     if (logsToAskAbout.length > 0) return true;
     const written = copySlot(this.#store, slot, peer, bytesMax - this.#pieces.length, this.#pieces);
-    for (const progress of written) lastEntries.set(progress, progress.next - 1);
+    for (const progress of written) lastEntries.push({ progress, s: progress.next - 1 });
     return slot.logsToSend(peer).length === 0;
   }
 

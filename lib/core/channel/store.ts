@@ -5,6 +5,7 @@
 import type { GapReason } from '../../wire/client.js';
 import { type Entry, messageIdOf, shownFieldsOf } from '../../wire/entry.js';
 import { EntryReader, placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import type { EntryBytes } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';
@@ -55,7 +56,9 @@ export class ChannelStore {
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
   readonly #ports: StorePorts;
-  readonly #slots = new Map<Slot, SlotState>();
+  /** In the order in which they were created, and by number. */
+  readonly #slots: SlotState[] = [];
+  readonly #slotsByNumber: (SlotState | undefined)[];
   /** By name, in up to `CHANNEL_MAPS` maps. */
   readonly #channels: (Map<string, Channel> | undefined)[] = [];
   #channelCount = 0;
@@ -71,6 +74,7 @@ export class ChannelStore {
   constructor(options: ChannelsOptions, ports: StorePorts) {
     this.options = options;
     this.#ports = ports;
+    this.#slotsByNumber = new Array(options.slots);
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
@@ -81,7 +85,7 @@ export class ChannelStore {
   // what is held
 
   get slots(): Iterable<SlotState> {
-    return this.#slots.values();
+    return this.#slots;
   }
 
   *#allChannels(): Iterable<Channel> {
@@ -93,7 +97,7 @@ export class ChannelStore {
   }
 
   *logs(): Iterable<SlotLog> {
-    for (const { logs } of this.#slots.values()) yield* logs;
+    for (const { logs } of this.#slots) yield* logs;
   }
 
   forgottenEnd(slot: Slot, log: LogId): number | undefined {
@@ -128,25 +132,26 @@ export class ChannelStore {
   }
 
   log(slot: Slot, id: LogId): SlotLog | undefined {
-    return this.#slots.get(slot)?.findLog(id);
+    return this.findSlot(slot)?.findLog(id);
   }
 
   findSlot(number: Slot): SlotState | undefined {
-    return this.#slots.get(number);
+    return this.#slotsByNumber[number];
   }
 
   /** How much is held of each log of these slots. */
   heldOf(slots: readonly Slot[]): HeldLog[] {
-    const held = slots.flatMap((slot) => (this.#slots.get(slot)?.logs ?? []).map((log) => log.held));
+    const held = slots.flatMap((slot) => (this.findSlot(slot)?.logs ?? []).map((log) => log.held));
     return held.slice(0, LIMITS.digestItemsMax);
   }
 
   /** The state of the slot, which is created if there is none. */
   slot(number: Slot): SlotState {
-    let slot = this.#slots.get(number);
+    let slot = this.findSlot(number);
     if (slot === undefined) {
       slot = new SlotState(number, this.#ports.isServed);
-      this.#slots.set(number, slot);
+      this.#slots.push(slot);
+      this.#slotsByNumber[number] = slot;
     }
     return slot;
   }
@@ -182,7 +187,7 @@ export class ChannelStore {
   }
 
   /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
-  append(log: SlotLog, channel: Channel, unplaced: Buffer, now: number, askedAt = now): number {
+  append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): number {
     const slot = this.slot(log.slot.number);
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
     const part = channel.partOf(log);
@@ -249,7 +254,7 @@ export class ChannelStore {
     const { s, stamp, length } = entry;
     log.append(s, stamp, address);
     const known = this.deduplicator.add(channel, entry, now);
-    channel.insert(address, part, this.entries.at(address), this.entries, now);
+    channel.insert(address, part, entry, this.entries, now);
     this.slot(entry.slot).raiseStamp(stamp);
     this.#count++;
     if (entry.hasUser) this.userBytes.add(entry.user, length);
@@ -322,7 +327,8 @@ export class ChannelStore {
   checkLimit(channel: Channel): void {
     if (this.isOverLimit(channel)) this.#overLimit.add(channel);
     // replaced when it is empty, because of the GC: see memory/numbered-list.ts
-    else if (this.#overLimit.delete(channel) && this.#overLimit.size === 0) this.#overLimit = new Set();
+    else if (this.#overLimit.size > 0 && this.#overLimit.delete(channel) && this.#overLimit.size === 0)
+      this.#overLimit = new Set();
   }
 
   /** Channels that hold more than they may keep. */

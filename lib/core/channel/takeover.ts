@@ -62,7 +62,9 @@ export class Takeover {
   }
 
   nextWakeAt(): number {
-    return Math.min(this.#askAt, ...Array.from(this.#rounds.values(), ({ deadline }) => deadline));
+    let wakeAt = this.#askAt;
+    for (const { deadline } of this.#rounds.values()) wakeAt = Math.min(wakeAt, deadline);
+    return wakeAt;
   }
 
   tick(now: number): void {

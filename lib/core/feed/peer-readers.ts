@@ -2,6 +2,7 @@
  * Streams channels of this node to the feeds on other nodes, with one reader for each peer and channel. A reader ends with its
  * lease or its link, and sends all entries of one turn of the event loop in one message.
  */
+import { lengthOf } from '../../wire/entry-head.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
@@ -48,7 +49,7 @@ class PeerReader extends FeedReader {
   onEntry(entry: Entry): void {
     if (this.#batch.length === 0) this.#parent.toFlush.push(this);
     this.#batch.push(entry);
-    this.#batchBytes += entry.bytes.length;
+    this.#batchBytes += lengthOf(entry);
     // a turn may have more entries than fit into one frame, for example when a stalled copy confirms many at once
     if (this.#batchBytes >= LIMITS.catchUpReadBytes) this.flush();
   }

@@ -3,10 +3,12 @@
  * that a reader has of each log. The entries after it are read in the channel's order. If some of them were removed, the reader
  * gets a gap notice before the next message. The `address` of an entry is its place in this node's memory.
  */
+
 import { countOfLast, type StartWord } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
 import { messageIdOf } from '../../wire/entry.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { lengthOf } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import {
@@ -135,7 +137,8 @@ export class LocalReads {
     const entry = this.#store.entries.at(address);
     const { length } = entry;
     if (!channel.hasEdits) return length;
-    return newestEdit(this.#store, channel, entry.user, messageIdOf(entry))?.bytes.length ?? length;
+    const edit = newestEdit(this.#store, channel, entry.user, messageIdOf(entry));
+    return edit === undefined ? length : lengthOf(edit);
   }
 
   #slotOf(name: string): Slot {
@@ -405,7 +408,7 @@ class Reading {
     this.#othersOf = log.id;
     const stored = this.#store.entries.at(address).toEntry(log.id, this.#channel.name, this.#others);
     const entry = this.#isEdited ? withNewestEdit(this.#store, this.#channel, stored) : stored;
-    this.#bytes += entry.bytes.length;
+    this.#bytes += lengthOf(entry);
     this.entries.push(entry);
   }
 

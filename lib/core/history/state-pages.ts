@@ -2,6 +2,7 @@
  * Reads the state of a channel that this node serves, in pages by rising version. A key that is set meanwhile moves to the last
  * page, so a reader that merges pages and live messages by version misses nothing. Like history, pages show only what is committed.
  */
+import { lengthOf } from '../../wire/entry-head.js';
 import type { LogId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Channel } from '../channel/channel.js';
@@ -36,7 +37,7 @@ export function statePage(
   }
   // these are older than the rest of the page, so they cannot be on a page that another one follows
   const earlier = store.valuesOf(name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
-  const fits = earlier.reduce((sum, { bytes }) => sum + bytes.length, 0) <= LIMITS.statePageBytes;
+  const fits = earlier.reduce((sum, entry) => sum + lengthOf(entry), 0) <= LIMITS.statePageBytes;
   if (fits) return { entries: [...earlier, ...entries], complete: true };
   return entries.length > 0 ? { entries, complete: false } : null;
 }

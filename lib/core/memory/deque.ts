@@ -29,7 +29,9 @@ export class Deque<T> {
   }
 
   push(item: T): void {
-    this.#items.push(item);
+    // pushing to an empty array would reserve room for 17
+    if (this.#items.length === 0) this.#items = [item];
+    else this.#items.push(item);
   }
 
   /** The item at an absolute index; undefined if it is gone or not there yet. */

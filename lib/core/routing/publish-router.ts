@@ -8,11 +8,12 @@
  */
 import { AnswersReader } from '../../wire/answers.js';
 import type { Entry } from '../../wire/entry.js';
-import { newEntry, readForwarded } from '../../wire/entry-bytes.js';
+import { idOf, newEntry, readAgain, readForwarded } from '../../wire/entry-bytes.js';
+import type { EntryBytes } from '../../wire/entry-head.js';
+import { type Forward, ForwardsReader } from '../../wire/forwards.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { entryOfPosition } from '../../wire/position.js';
-import type { Forward } from '../../wire/routing.js';
 import { NumberedList } from '../memory/numbered-list.js';
 import {
   type AckDelegate,
@@ -42,7 +43,7 @@ const INVALID_DATA = refusal(
 
 export interface PublishRouterPorts {
   readonly self: NodeId;
-  send(to: NodeId, message: Forward): void;
+  forward(to: NodeId, forward: Forward): void;
   /** Answers a forwarded publish. `isDelegated`: the publish has succeeded as soon as the node `to` holds the entry. */
   answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void;
   /** Whether this node holds the slot's log `logId` up to entry `s`. */
@@ -67,13 +68,19 @@ export interface PublishRouterPorts {
  * number is only valid on the link over which it came. A restarted peer counts from 1 again, and would take an old answer for
  * that of another publish, which would then wrongly count as stored.
  */
-type Origin =
-  | { done(result: AppendResult): void; readonly from?: undefined }
-  | { readonly from: NodeId; readonly req: number; readonly linkNumber: number };
+type Origin = AppendRequest['done'] | PeerOrigin;
+
+interface PeerOrigin {
+  readonly from: NodeId;
+  readonly req: number;
+  readonly linkNumber: number;
+}
 
 /** A publish from a client of this node, or from a peer, until it is answered. */
-class RoutedPublish implements EntryRequest, AckDelegate {
-  readonly entry: Entry;
+class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
+  readonly channel: string;
+  readonly buffer: Buffer;
+  readonly start: number;
   readonly firstTriedAt: number;
   readonly slot: Slot;
   /** Number of nodes that have forwarded it, plus one if the next node must not forward it again. */
@@ -88,6 +95,8 @@ class RoutedPublish implements EntryRequest, AckDelegate {
   isOwnerUncertain = false;
   readonly #router: PublishRouter;
   readonly #origin: Origin;
+  /** Null once it is forwarded: thousands may wait for their answers, and the garbage collector copies all that they keep. */
+  #entry: Entry | null;
   #isAnswered = false;
   /** The node that forwarded the publish answers the publisher by itself, unless it refuses the entry. */
   #isDelegated = false;
@@ -103,7 +112,10 @@ class RoutedPublish implements EntryRequest, AckDelegate {
     firstTriedAt: number,
     deadlineAt: number,
   ) {
-    this.entry = entry;
+    this.#entry = entry;
+    this.channel = entry.channel;
+    this.buffer = entry.buffer;
+    this.start = entry.start;
     this.firstTriedAt = firstTriedAt;
     this.slot = slot;
     this.hops = hops;
@@ -112,9 +124,20 @@ class RoutedPublish implements EntryRequest, AckDelegate {
     this.#origin = origin;
   }
 
+  get entry(): Entry {
+    this.#entry ??= readAgain(this, this.channel);
+    return this.#entry;
+  }
+
+  onForwarded(to: NodeId, owner: NodeId): void {
+    this.sentTo = to;
+    this.owner = owner;
+    this.#entry = null;
+  }
+
   /** A client or app of this node sent it. */
   get isFromHere(): boolean {
-    return this.#origin.from === undefined;
+    return typeof this.#origin === 'function';
   }
 
   get ackDelegate(): AckDelegate | undefined {
@@ -123,12 +146,12 @@ class RoutedPublish implements EntryRequest, AckDelegate {
 
   /** As `AckDelegate`: the node that forwarded the publish. */
   get node(): NodeId {
-    return this.#origin.from!;
+    return (this.#origin as PeerOrigin).from;
   }
 
   delegate(result: AppendResult): void {
     const origin = this.#origin;
-    if (this.#isAnswered || origin.from === undefined) return;
+    if (this.#isAnswered || typeof origin === 'function') return;
     this.#isDelegated = true;
     this.#router.answer(origin, result, true);
   }
@@ -157,7 +180,7 @@ class RoutedPublish implements EntryRequest, AckDelegate {
     }
     this.#isAnswered = true;
     const origin = this.#origin;
-    if (origin.from === undefined) origin.done(result);
+    if (typeof origin === 'function') origin(result);
     else this.#router.answer(origin, result, false);
   }
 }
@@ -203,7 +226,7 @@ export class PublishRouter {
     const publish = new RoutedPublish(
       this,
       newEntry(request),
-      request,
+      request.done,
       slot,
       0,
       firstTriedAt,
@@ -227,12 +250,18 @@ export class PublishRouter {
     const to = toNode ?? this.#ports.ownerOf(slot);
     if (to === undefined || to === this.#ports.self || hops >= ROUTING_LIMITS.hopsMax) return;
     const nextHop = hops === 0 ? this.#ports.nextHopTo(to) : to;
-    this.#ports.send(nextHop, { type: 'forward', req: 0, hops: hops + 1, ageMs: 0, toNode, bytes: entry.bytes });
+    this.#ports.forward(nextHop, { req: 0, hops: hops + 1, ageMs: 0, toNode, entry });
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
-  onForward(from: NodeId, { req, hops, ageMs, toNode, bytes }: Forward, now: number): void {
-    const entry = readForwarded(bytes);
+  onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
+    const forwards = new ForwardsReader(bytes);
+    for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, now);
+  }
+
+  #onForward(from: NodeId, forward: Forward, now: number): void {
+    const { req, hops, ageMs, toNode } = forward;
+    const entry = readForwarded(forward.entry);
     // it may have waited through the pause, while its sender had it stored elsewhere. If that still waits, it sends it again
     if (entry === null || this.#ports.hasJustWoken(now)) {
       if (req > 0) this.#ports.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
@@ -253,7 +282,7 @@ export class PublishRouter {
       // this node has refused to store the entry, so the owner will answer again
       if (m.isDelegated && !this.#isStored(publish.slot, m.position)) continue;
       this.#forwarded.delete(m.req);
-      publish.done(m.resultFor(publish.entry.id));
+      publish.done(m.resultFor(idOf(publish)));
     }
   }
 
@@ -269,7 +298,7 @@ export class PublishRouter {
   #markUncertain(publish: RoutedPublish): void {
     if (!publish.isFromHere || publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = true;
-    this.#block(publish.entry.channel, 1);
+    this.#block(publish.channel, 1);
   }
 
   /** The publish was answered, or will not be. `isByOwner`: the node that answered owns the slot. */
@@ -278,7 +307,7 @@ export class PublishRouter {
     publish.isOwnerUncertain = false;
     const owner = this.#ports.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
-    this.#block(publish.entry.channel, -1);
+    this.#block(publish.channel, -1);
     if (isByOwner && this.#waiting.length > 0) this.#retryAt = 0;
   }
 
@@ -309,17 +338,13 @@ export class PublishRouter {
   }
 
   /** Sends nothing if the link has changed, because the peer has given up the request. */
-  answer(
-    to: { readonly from: NodeId; readonly req: number; readonly linkNumber: number },
-    result: AppendResult,
-    isDelegated: boolean,
-  ): void {
+  answer(to: PeerOrigin, result: AppendResult, isDelegated: boolean): void {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#ports.answer(to.from, to.req, result, isDelegated);
   }
 
   retryLater(publish: RoutedPublish): void {
     this.#waiting.push(publish);
-    this.#block(publish.entry.channel, 1);
+    this.#block(publish.channel, 1);
     if (this.#retryAt === Number.POSITIVE_INFINITY) this.#retryAt = -1;
   }
 
@@ -345,15 +370,15 @@ export class PublishRouter {
     this.#waiting = [];
     this.#retryAt = Number.POSITIVE_INFINITY;
     const uncertainChannels = new Set<string>();
-    for (const [, { isOwnerUncertain, entry }] of this.#forwarded)
-      if (isOwnerUncertain) uncertainChannels.add(entry.channel);
+    for (const [, { isOwnerUncertain, channel }] of this.#forwarded)
+      if (isOwnerUncertain) uncertainChannels.add(channel);
     for (const publish of waiting) {
-      this.#block(publish.entry.channel, -1);
+      this.#block(publish.channel, -1);
       if (publish.deadlineAt <= now) publish.finish(TIMED_OUT);
-      else if (uncertainChannels.has(publish.entry.channel)) this.retryLater(publish);
+      else if (uncertainChannels.has(publish.channel)) this.retryLater(publish);
       else {
         this.#route(publish, now);
-        if (publish.isOwnerUncertain) uncertainChannels.add(publish.entry.channel);
+        if (publish.isOwnerUncertain) uncertainChannels.add(publish.channel);
         this.#retriedDueAt = Math.min(this.#retriedDueAt, publish.deadlineAt);
       }
     }
@@ -393,12 +418,10 @@ export class PublishRouter {
     }
     const to = publish.isFromHere ? this.#ports.nextHopTo(owner) : owner;
     if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
-    publish.sentTo = to;
-    publish.owner = owner;
+    publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
     const ageMs = Math.max(0, Math.round(now - publish.firstTriedAt));
-    const { hops, entry } = publish;
-    this.#ports.send(to, { type: 'forward', req, hops: hops + 1, ageMs, toNode: null, bytes: entry.bytes });
+    this.#ports.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
   }
 }

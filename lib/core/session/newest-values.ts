@@ -71,7 +71,7 @@ function copyOf(entry: Entry): Entry {
   let copy = copies.get(entry);
   if (copy === undefined) {
     const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);
-    copy = { ...entry, bytes: NO_BYTES, data };
+    copy = { ...entry, buffer: NO_BYTES, start: 0, data };
     copies.set(entry, copy);
   }
   return copy;

@@ -61,11 +61,15 @@ class Batch {
       if (!ports.mayPublish(item.channel)) throw publishForbidden(ports.user, ports.grants);
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);
-      const done = (result: AppendResult): void => this.#set(index, outcomeOf(result, item.channel));
-      ports.publish(requestOf(item, user, ports, now, done), now);
+      ports.publish(requestOf(item, user, ports, now, this.#doneOf(index, item.channel)), now);
     } catch (error) {
       this.#set(index, { error: ports.refusalOf(error).toBody() });
     }
+  }
+
+  /** In a method of its own, so that the function does not keep the item in memory. */
+  #doneOf(index: number, channel: string): AppendRequest['done'] {
+    return (result) => this.#set(index, outcomeOf(result, channel));
   }
 
   #set(index: number, outcome: PublishOutcome): void {
@@ -85,7 +89,8 @@ function requestOf(
   // a numbered message without an id gets `<publisher>.<seq>`
   const explicitId = item.id ?? (seq > 0 ? '' : ports.newId());
   const request = { channel, user, explicitId, publisher, seq, data, kind, firstTriedAt: now - ageMs, done };
-  return Object.assign(request, taggedFieldsOf(item));
+  const tagged = taggedFieldsOf(item);
+  return tagged === null ? request : Object.assign(request, tagged);
 }
 
 function outcomeOf(result: AppendResult, channel: string): PublishOutcome {

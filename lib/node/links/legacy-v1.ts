@@ -15,11 +15,12 @@ import type { Data } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
 import { bytesOf, NO_PLACE, readForwarded, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { fail, list, text, uint } from '../../wire/fields.js';
+import { type Forward, ForwardsReader, ForwardsWriter } from '../../wire/forwards.js';
 import type { LogId, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { MESSAGE_KINDS, type MessageKind } from '../../wire/message-kind.js';
 import { decodeFrame, encodeFrame } from '../../wire/peer-frame.js';
-import { decodeRouting, type EncodedMessage, encodeRouting, type Forward } from '../../wire/routing.js';
+import { decodeRouting, type EncodedMessage } from '../../wire/routing.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 
 const HOPS_MASK = 3;
@@ -50,19 +51,30 @@ export function frameFromV1(frame: Uint8Array): Uint8Array {
 function messagesToV1(e: EncodedMessage): EncodedMessage[] {
   // such a node has no keys, and `now` reads no entries
   if (e[0] === 51 && parseState(e[3] as string) !== null) return [[51, e[1], e[2], 'now', 1]];
-  if (e[0] !== 57 && e[0] !== 58 && e[0] !== 59) return [e];
+  if (e[0] === 57) return forwardsToV1(new ForwardsReader(e[1] as Uint8Array));
+  if (e[0] !== 58 && e[0] !== 59) return [e];
   const m = decodeRouting(e);
   if (m.type === 'feed-entries') return [[47, ...e.slice(1, 4), m.entries.map(entryToV1)]];
-  if (m.type === 'read-answer') return [[52, ...e.slice(1, 5), m.entries.map(entryToV1), ...e.slice(6)]];
-  const entry = readForwarded((m as Forward).bytes);
-  // the peer would store a message without its tagged fields, so the publish had better time out
-  return entry === null || taggedFieldsOf(entry) !== null ? [] : [[55, new ForwardWriter().write(m as Forward, entry)]];
+  return m.type === 'read-answer' ? [[52, ...e.slice(1, 5), m.entries.map(entryToV1), ...e.slice(6)]] : [];
+}
+
+function forwardsToV1(forwards: ForwardsReader): EncodedMessage[] {
+  const messages: EncodedMessage[] = [];
+  for (let next = forwards.next(); next !== null; next = forwards.next()) {
+    const entry = readForwarded(next.entry);
+    // the peer would store a message without its tagged fields, so the publish had better time out
+    if (entry !== null && taggedFieldsOf(entry) === null) messages.push([55, new V1Writer().write(next, entry)]);
+  }
+  return messages;
 }
 
 function messagesFromV1(e: EncodedMessage): EncodedMessage[] {
   if (e[0] === 47) return [[58, ...e.slice(1, 4), entriesFromV1(e[1], e[4])]];
   if (e[0] === 52) return [[59, ...e.slice(1, 5), entriesFromV1(e[2], e[5]), ...e.slice(6)]];
-  return e[0] === 55 ? [...new ForwardsReader(e[1] as Uint8Array).forwards()].map(encodeRouting) : [e];
+  if (e[0] !== 55) return [e];
+  const writer = new ForwardsWriter(0);
+  for (const forward of new V1Reader(e[1] as Uint8Array).forwards()) writer.add(forward);
+  return [[57, writer.slice(0, writer.length)]];
 }
 
 function entryToV1(e: Entry): unknown[] {
@@ -95,7 +107,7 @@ function kindOf(number: number): MessageKind {
   return MESSAGE_KINDS[number - 1] ?? fail('not a kind of message');
 }
 
-class ForwardWriter extends ByteWriter {
+class V1Writer extends ByteWriter {
   constructor() {
     super(0);
   }
@@ -118,7 +130,7 @@ class ForwardWriter extends ByteWriter {
   }
 }
 
-class ForwardsReader extends ByteReader {
+class V1Reader extends ByteReader {
   *forwards(): Iterable<Forward> {
     let req = 0;
     let publisher = '';
@@ -135,8 +147,9 @@ class ForwardsReader extends ByteReader {
       const raw = this.take(this.take(4).readUInt32LE());
       const data: Data = flags & DATA_IS_BYTES ? raw : raw.toString();
       const toNode = kind === 'ephemeral' && publisher !== '' ? (publisher as NodeId) : null;
-      const bytes = bytesOf({ channel, user, explicitId, publisher: toNode ? '' : publisher, seq, data, kind });
-      yield { type: 'forward', req: kind === 'ephemeral' ? 0 : req, hops: flags & HOPS_MASK, ageMs, toNode, bytes };
+      const buffer = bytesOf({ channel, user, explicitId, publisher: toNode ? '' : publisher, seq, data, kind });
+      const entry = { buffer, start: 0 };
+      yield { req: kind === 'ephemeral' ? 0 : req, hops: flags & HOPS_MASK, ageMs, toNode, entry };
     }
   }
 }

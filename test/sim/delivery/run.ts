@@ -50,11 +50,11 @@ const MESSAGE_NAMES = new Map([
   [22, 'offer'],
   [23, 'ask'],
   [24, 'inventory'],
-  [55, 'forward'],
-  [56, 'forwarded'],
+  [57, 'forwards'],
+  [56, 'answers'],
 ]);
 /** The same numbers, rarest message first. A frame has many messages and is named after the rarest one. */
-const BY_RARITY = [24, 23, 22, 56, 55, 21, 20];
+const BY_RARITY = [24, 23, 22, 56, 57, 21, 20];
 
 /** How long publishing continues after the last fault. */
 const PUBLISHING_AFTER_FAULTS_MS = 1_000;

@@ -1,0 +1,61 @@
+/**
+ * Publishes on their way to the owners of their channels. Those of one turn for one peer are packed together, as bytes (bytes.ts):
+ *
+ *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
+ */
+import { ByteReader, ByteWriter } from './bytes.js';
+import { type EntryBytes, lengthOf } from './entry-head.js';
+import type { NodeId } from './ids.js';
+import { LIMITS } from './limits.js';
+
+/** At most, besides the entry: three numbers and the name of a node. */
+const FIELDS_BYTES_MAX = 3 * 8 + 2 + LIMITS.publisherBytesMax;
+
+export interface Forward {
+  /** The sender's number for the publish, which the answer repeats; 0 for an ephemeral message, which gets no answer. */
+  readonly req: number;
+  /** Number of nodes that have forwarded it, including the sender. */
+  readonly hops: number;
+  /** The time since the first attempt to publish it. */
+  readonly ageMs: number;
+  /** For an ephemeral message that only the readers on this node get, whichever node owns the channel. */
+  readonly toNode: NodeId | null;
+  /** Its place is empty. */
+  readonly entry: EntryBytes;
+}
+
+export class ForwardsWriter extends ByteWriter {
+  #req = 0;
+
+  override clear(): void {
+    super.clear();
+    this.#req = 0;
+  }
+
+  add({ req, hops, ageMs, toNode, entry }: Forward): void {
+    const length = lengthOf(entry);
+    this.reserve(FIELDS_BYTES_MAX + length);
+    this.zigzag(req - this.#req);
+    this.#req = req;
+    this.uint(hops);
+    this.uint(ageMs);
+    this.text(toNode ?? '');
+    this.at += entry.buffer.copy(this.buffer, this.at, entry.start, entry.start + length);
+  }
+}
+
+export class ForwardsReader extends ByteReader {
+  #req = 0;
+
+  /** Null after the last. The content of the entry is not checked yet: see `readForwarded`. @throws Error if the bytes are malformed */
+  next(): Forward | null {
+    if (this.atEnd) return null;
+    this.#req += this.zigzag();
+    const hops = this.uint();
+    const ageMs = this.uint();
+    const toNode = (this.text(LIMITS.publisherBytesMax) as NodeId) || null;
+    const entry = { buffer: this.buffer, start: this.skip(0) };
+    this.skip(lengthOf(entry));
+    return { req: this.#req, hops, ageMs, toNode, entry };
+  }
+}
