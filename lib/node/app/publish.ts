@@ -48,8 +48,17 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
     throw new HalodError('bad-request', 'toNode is the id of a node, and goes with keep: false');
   }
   const encoded = encodeData(data);
-  const draft = { channel, user, explicitId: id ?? '', publisher: '', seq: 0, data: encoded, kind };
-  return { ...draft, toNode: toNode as NodeId, ...keyFieldsOf(options, kind) };
+  const draft = {
+    channel,
+    user,
+    explicitId: id ?? '',
+    publisher: '',
+    seq: 0,
+    data: encoded,
+    kind,
+    toNode: toNode as NodeId,
+  };
+  return Object.assign(draft, keyFieldsOf(options, kind));
 }
 
 /** A message without an id gets a random one, or `<publisher>.<seq>` if it is numbered. @throws HalodError */
@@ -74,7 +83,7 @@ async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode
   const { channel } = message;
   const firstTriedAt = context.now();
   for (let tries = 0; ; tries++) {
-    const result = await append(context, { ...message, firstTriedAt });
+    const result = await append(context, message, firstTriedAt);
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
@@ -84,10 +93,9 @@ async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode
   }
 }
 
-function append(context: NodeContext, message: Omit<AppendRequest, 'done'>): Promise<AppendResult> {
+function append(context: NodeContext, message: Draft, firstTriedAt: number): Promise<AppendResult> {
   return new Promise((done) => {
-    const request: AppendRequest = { ...message, done };
-    context.core.publish(request, context.now());
+    context.core.publish({ firstTriedAt, done, ...message }, context.now());
     context.requestFlush();
   });
 }

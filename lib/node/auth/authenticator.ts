@@ -3,7 +3,7 @@
  * has neither token settings nor `authenticate`, clients can claim to be any user. But if it has an API key and no `authorize`,
  * these clients may only read.
  */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
@@ -45,8 +45,7 @@ export interface AuthenticatorPorts {
 }
 
 export class Authenticator {
-  /** Digests of the API keys. */
-  readonly #keyDigests: readonly Buffer[];
+  readonly #keys: readonly Buffer[];
   readonly #tokens: Tokens | null;
   readonly #appGate: AppGate;
   readonly #ports: AuthenticatorPorts;
@@ -56,7 +55,7 @@ export class Authenticator {
 
   constructor(options: TokenOptions & Pick<NodeOptions, 'apiKey'>, appGate: AppGate, ports: AuthenticatorPorts) {
     this.#appGate = appGate;
-    this.#keyDigests = options.apiKey.map(digest);
+    this.#keys = options.apiKey.map((key) => Buffer.from(key));
     const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
     this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved }) : null;
     this.#ports = ports;
@@ -71,9 +70,9 @@ export class Authenticator {
   }
 
   isApiKey(bearer: string): boolean {
-    if (bearer === '' || this.#keyDigests.length === 0) return false;
-    const given = digest(bearer);
-    return this.#keyDigests.some((expected) => timingSafeEqual(given, expected));
+    if (bearer === '' || this.#keys.length === 0) return false;
+    const given = Buffer.from(bearer);
+    return this.#keys.some((key) => isSame(given, key));
   }
 
   /** @throws OptionError */
@@ -94,8 +93,9 @@ export class Authenticator {
     const firstConnectedAt = Date.now() - credentials.clientAgeMs;
     const identified = this.#identify(credentials, request);
     if (identified instanceof Promise)
-      return identified.then((client) => this.#checkRevoked({ ...client, firstConnectedAt }));
-    return this.#checkRevoked({ ...identified, firstConnectedAt });
+      return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client }));
+    // a new field after a spread takes a slow path in V8, and gives each object a class of its own
+    return this.#checkRevoked({ firstConnectedAt, ...identified });
   }
 
   #checkRevoked(access: Access): Access {
@@ -109,7 +109,7 @@ export class Authenticator {
       return { user: checkUser(credentials.user), grants: APP_GRANTS, info: '', keyId: '' };
     }
     // a value with three parts is a JWT, and not a wrong API key
-    if (bearer !== '' && this.#keyDigests.length > 0 && bearer.split('.').length !== 3) this.#countGuess();
+    if (bearer !== '' && this.#keys.length > 0 && bearer.split('.').length !== 3) this.#countGuess();
     const appIdentifies = this.#appGate.authenticates && request !== null;
     if (this.#tokens !== null && !(appIdentifies && token === '' && bearer === '')) {
       return this.#authenticateToken(token || bearer, request);
@@ -122,7 +122,7 @@ export class Authenticator {
     const user = checkUser(credentials.user);
     if (this.#appGate.authorizes) return { user, grants: this.#appGate.createGrants({ user }), info: '', keyId: '' };
     // this node has no API key, so every client may do what apps may do
-    if (this.#keyDigests.length === 0) return { user, grants: APP_GRANTS, info: '', keyId: '' };
+    if (this.#keys.length === 0) return { user, grants: APP_GRANTS, info: '', keyId: '' };
     if (bearer !== '') {
       this.#ports.stats.refusedKeys++;
       throw new HalodError('unauthorized', 'the API key is wrong');
@@ -134,7 +134,7 @@ export class Authenticator {
   requireApp(access: Access): void {
     if (access.grants.isApp) return;
     this.#ports.stats.refusedKeys++;
-    const hint = this.#keyDigests.length === 0 ? ', and this node has none: start it with --api-key' : '';
+    const hint = this.#keys.length === 0 ? ', and this node has none: start it with --api-key' : '';
     throw new HalodError('unauthorized', `this call needs the API key${hint}`);
   }
 
@@ -153,7 +153,7 @@ export class Authenticator {
 
   async #authenticateToken(token: string, request: IncomingMessage | null): Promise<Principal> {
     try {
-      const hasKey = this.#keyDigests.length > 0;
+      const hasKey = this.#keys.length > 0;
       if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
       if (hasKey && token.split('.').length !== 3)
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
@@ -165,7 +165,8 @@ export class Authenticator {
   }
 }
 
-/** Digests have equal lengths, which the constant-time comparison needs. */
-function digest(text: string): Buffer {
-  return createHash('sha256').update(text).digest();
+/** Takes as long whatever the key's content and length are. */
+function isSame(given: Buffer, key: Buffer): boolean {
+  const hasSameLength = given.length === key.length;
+  return timingSafeEqual(given, hasSameLength ? key : given) && hasSameLength;
 }

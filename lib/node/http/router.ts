@@ -227,9 +227,12 @@ export class Router {
     if (hasApiKey) keepWhileAnswering(this.#keeper, call.response);
     else await quotas.waitForTurn(call.request);
     const addressQuotas = hasApiKey ? [] : quotas.chargeAddress(call.request, bytes);
-    const access = await authenticator.authenticate(credentials, call.request);
-    // tokens are checked in other threads, so hundreds of requests may continue here in the same turn
-    if (!hasApiKey) await quotas.waitForTurn(call.request);
+    let access = authenticator.authenticate(credentials, call.request);
+    if (access instanceof Promise) {
+      access = await access;
+      // tokens are checked in other threads, so hundreds of requests may continue here in the same turn
+      await quotas.waitForTurn(call.request);
+    }
     if (!access.grants.isApp) call.quotas = [...addressQuotas, ...quotas.chargeUser(access.user, bytes)];
     return access;
   }

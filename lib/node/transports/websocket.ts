@@ -338,11 +338,12 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
       if (access.grants.isApp) this.allowance = null;
       startOf = startPositionsOf(upgrade.after ?? 'now', [...upgrade.channels, ...ownChannel]);
       const ownStart = user === '' ? {} : { after: after ?? startOf(`@${user}`) };
-      const request = { user, address, grants, firstConnectedAt, info, relay, movable: true, ...ownStart };
+      const { directUrlOf } = upgrade;
+      const request = { user, address, grants, firstConnectedAt, info, relay, movable: true, directUrlOf, ...ownStart };
       // beyond the limit of clients, only the app's own publishers may keep a descriptor
       this.#keepSocket(!context.core.balance.isFull || context.authenticator.isApiKey(upgrade.bearer));
       this.user = user;
-      this.session = context.core.openSession(this, { ...request, directUrlOf: upgrade.directUrlOf }, context.now());
+      this.session = context.core.openSession(this, request, context.now());
     } catch (error) {
       return this.#closeWith(context.boundary.handleError(error));
     }
