@@ -512,10 +512,6 @@ export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry
   return createEntry(reader.read(buffer, start), reader.tagged, channel, buffer, start, NO_PLACE.log, 0, 0, '');
 }
 
-export function idOf({ buffer, start }: EntryBytes): string {
-  return messageIdOf(reader.read(buffer, start));
-}
-
 /**
  * Reads a publish that a peer has forwarded. Null if its data is not valid, which older nodes have let through.
  * @throws Error if the bytes are malformed

@@ -321,6 +321,11 @@ class Scanner {
 
   /** Skips white space, and returns the next byte. */
   #peek(): number | undefined {
+    const next = this.#at < this.#end ? this.#bytes[this.#at]! : 0;
+    return next > SPACE ? next : this.#peekAfterSpace();
+  }
+
+  #peekAfterSpace(): number | undefined {
     for (; this.#at < this.#end; this.#at++) {
       const byte = this.#bytes[this.#at]!;
       if (byte > SPACE) return byte;

@@ -128,7 +128,12 @@ export class ChannelStore {
   }
 
   channel(name: string): Channel | undefined {
-    return this.#channels[this.#ports.slotOf(name) % CHANNEL_MAPS]?.get(name);
+    const number = this.#ports.slotOf(name);
+    const slot = this.findSlot(number);
+    if (slot?.lastChannel?.name === name) return slot.lastChannel;
+    const channel = this.#channels[number % CHANNEL_MAPS]?.get(name);
+    if (channel !== undefined) slot!.setLastChannel(channel);
+    return channel;
   }
 
   log(slot: Slot, id: LogId): SlotLog | undefined {
@@ -309,7 +314,6 @@ export class ChannelStore {
     const name = entry.channel;
     const channel = this.channel(name) ?? this.addChannel(name, slot, now);
     if (channel.slot !== slot) throw new Contradiction(`channel ${name} arrived in two slots`);
-    slot.setLastChannel(channel);
     return channel;
   }
 

@@ -8,7 +8,7 @@
  */
 import { AnswersReader } from '../../wire/answers.js';
 import type { Entry } from '../../wire/entry.js';
-import { idOf, newEntry, readAgain, readForwarded } from '../../wire/entry-bytes.js';
+import { newEntry, readAgain, readForwarded } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
 import { type Forward, ForwardsReader } from '../../wire/forwards.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
@@ -78,6 +78,7 @@ interface PeerOrigin {
 
 /** A publish from a client of this node, or from a peer, until it is answered. */
 class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
+  readonly id: string;
   readonly channel: string;
   readonly buffer: Buffer;
   readonly start: number;
@@ -113,6 +114,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     deadlineAt: number,
   ) {
     this.#entry = entry;
+    this.id = entry.id;
     this.channel = entry.channel;
     this.buffer = entry.buffer;
     this.start = entry.start;
@@ -282,7 +284,7 @@ export class PublishRouter {
       // this node has refused to store the entry, so the owner will answer again
       if (m.isDelegated && !this.#isStored(publish.slot, m.position)) continue;
       this.#forwarded.delete(m.req);
-      publish.done(m.resultFor(idOf(publish)));
+      publish.done(m.resultFor(publish.id));
     }
   }
 

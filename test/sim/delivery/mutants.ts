@@ -277,11 +277,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'entries that a node confirmed before its restart still count as copies',
-    edit: {
-      file: 'core/channel/log',
-      find: 'return this.#generation === this.peer.generation ? this.#match : 0;',
-      replace: 'return this.#match;',
-    },
+    edit: { file: 'core/channel/log', find: 'this.#match = 0;', replace: ';' },
     profiles: ['small-side'],
     seedsMax: 40,
     quick: true,
