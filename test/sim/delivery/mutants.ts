@@ -263,6 +263,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     },
     profiles: ['short-history'],
     seedsMax: 40,
+    harmless:
+      'an owner delivers its own publishes without the history, and others leave a gap, which a short history allows; see channel/undelivered.test.ts',
   },
   {
     name: "an owner stores a publisher's message although the previous one is missing",
@@ -329,9 +331,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a client does not recognise a message by its position',
     edit: WITHOUT_POSITIONS,
-    profiles: ['noisy', 'planned'],
-    seedsMax: 20,
-    harmless:
-      'while a client moves, it gets entries over two connections, but also recognises them by their numbers or ids',
+    profiles: ['planned'],
+    seedsMax: 40,
   },
 ];

@@ -50,8 +50,8 @@ const MESSAGE_NAMES = new Map([
   [22, 'offer'],
   [23, 'ask'],
   [24, 'inventory'],
-  [57, 'forwards'],
-  [56, 'answers'],
+  [57, 'forward'],
+  [56, 'forwarded'],
 ]);
 /** The same numbers, rarest message first. A frame has many messages and is named after the rarest one. */
 const BY_RARITY = [24, 23, 22, 56, 57, 21, 20];
