@@ -16,15 +16,22 @@ export interface SourceMessage {
 const FIELD = /\{([^{}]+)\}/g;
 const UTF_8 = new TextDecoder('utf-8', { fatal: true });
 
-/** The names of the fields in a channel such as `orders:{customer}`. */
-export function fieldsIn(template: string): string[] {
-  return Array.from(template.matchAll(FIELD), ([, name]) => name!);
+/** A channel such as `orders:{customer}`: its texts, and between them the names of its fields. */
+export type Template = readonly string[];
+
+export function templateOf(channel: string): Template {
+  return channel.split(FIELD);
+}
+
+export function fieldsIn(channel: string): string[] {
+  return templateOf(channel).filter((_, i) => i % 2 === 1);
 }
 
 /** The JSON is passed on as text, so that long numbers keep their digits. @throws Error that says why there is no message */
-export function messageOf(sourceName: string, template: string, entry: SourceEntry): SourceMessage {
+export function messageOf(sourceName: string, template: Template, entry: SourceEntry): SourceMessage {
   const json = readJson(entry.json);
-  const channel = template.replace(FIELD, (_, name: string) => fieldOf(name, entry, json));
+  let channel = template[0]!;
+  for (let i = 1; i < template.length; i += 2) channel += fieldOf(template[i]!, entry, json) + template[i + 1]!;
   checkChannel(channel);
   if (isOfSource(channel)) throw new Error(`the channel ${channel} is reserved`);
   if (entry.id === undefined) throw new Error('it has no id');

@@ -43,6 +43,7 @@ where relation in ($1::regclass, $2::regclass) and mode = 'RowExclusiveLock'
 
 /** One character more than a message may have is enough to refuse it. */
 const JSON_TEXT = `coalesce(left(data::text, ${PUBLIC_LIMITS.dataBytesMax + 1}), 'null')`;
+const NO_FIELDS = {};
 const DIGEST = `hashtextextended(${JSON_TEXT}, 0)::text`;
 /** This many of the newest rows are searched for a field that the next rows lack. */
 const SAMPLE_ROWS = 100;
@@ -98,13 +99,16 @@ export class OutboxTable {
     const values = [wanted.map(([from]) => from), wanted.map(([, to]) => to), limit, this.#sequence];
     const { rows } = await this.#client.query({ text: this.#readQuery, values, rowMode: 'array' });
     const [file, newestId, firstId] = rows[0]!;
-    const rowOf = ([, , id, xmin, json, digest, ...fields]: string[]): OutboxRow => ({
+    const rowOf = (row: string[]): OutboxRow => ({
       // an app in this process may have told pg to return numbers for bigint
-      id: String(id),
-      xmin: xmin!,
-      json: json!,
-      digest: digest!,
-      fields: Object.fromEntries(this.#fields.map((field, i) => [field, fields[i]!])),
+      id: String(row[2]),
+      xmin: row[3]!,
+      json: row[4]!,
+      digest: row[5]!,
+      fields:
+        this.#fields.length === 0
+          ? NO_FIELDS
+          : Object.fromEntries(this.#fields.map((field, i) => [field, row[6 + i]!])),
     });
     return { file, newestId, rows: firstId === null ? [] : rows.map(rowOf) };
   }

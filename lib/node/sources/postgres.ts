@@ -111,7 +111,8 @@ class OutboxReader {
   }
 
   #entryOf({ id, xmin, json, digest, fields }: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
-    this.#position = { ...this.#position, ...ids, ...(id === ids.last && { digest }) };
+    const { table, file, digest: before } = this.#position;
+    this.#position = { table, last: ids.last, gaps: ids.gaps, file, digest: id === ids.last ? digest : before };
     // with the transaction, an id that is used again makes another message
     return { id: `${id}-${xmin}`, json, fields, position: this.#position };
   }

@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import type { SourceBatch, SourceEntry } from '../../config/source.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
-import { messageOf, type SourceMessage } from './message.js';
+import { messageOf, type SourceMessage, type Template, templateOf } from './message.js';
 
 export interface Source {
   readonly name: string;
@@ -32,6 +32,7 @@ const RETRY_DELAY_MAX_MS = 2_000;
 
 export class ReadAhead {
   readonly #source: Source;
+  readonly #template: Template;
   readonly #signal: AbortSignal;
   readonly #changes = new EventEmitter<{ added: []; taken: [] }>();
   readonly #items: Item[] = [];
@@ -44,6 +45,7 @@ export class ReadAhead {
 
   constructor(source: Source, signal: AbortSignal) {
     this.#source = source;
+    this.#template = templateOf(source.channel);
     this.#signal = signal;
   }
 
@@ -127,7 +129,7 @@ export class ReadAhead {
   #itemOf(entry: SourceEntry): Item {
     if (!('position' in entry)) throw new Error('the source has yielded an entry without a position');
     try {
-      const message = messageOf(this.#source.name, this.#source.channel, entry);
+      const message = messageOf(this.#source.name, this.#template, entry);
       return { type: 'message', message, after: entry, bytes: storedBytesOf(message) };
     } catch (error) {
       const id = `${this.#source.name}:${entry.id}`;

@@ -97,10 +97,9 @@ function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEn
   const count = countBefore(from, info, page.length);
   const missing = count === null || from.count === null ? 0 : count - from.count;
   const entries = page.map(([idBytes, bytes], i) => {
-    const id = String(idBytes);
-    const list = bytes.map(String);
-    const fields = Object.fromEntries(list.flatMap((name, at) => (at % 2 === 0 ? [[name, list[at + 1]!]] : [])));
-    const position = { ...from, id, count: count === null ? null : count + i + 1 };
+    const id = idBytes.toString();
+    const fields = fieldsOf(bytes);
+    const position = { stream: from.stream, id, count: count === null ? null : count + i + 1, epoch: from.epoch };
     return {
       id: from.epoch === 0 ? id : `${id}.${from.epoch}`,
       // as text, different invalid bytes would look the same, so they are passed on and the entry is skipped
@@ -118,6 +117,13 @@ function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEn
     ...(missing < 0 && { lost: REPLACED }),
     ...(page.length === 0 && count !== from.count && { position: { ...from, count } }),
   };
+}
+
+/** `list` has names and values in turn. */
+function fieldsOf(list: readonly Buffer[]): Record<string, string> {
+  const pairs: [string, string][] = [];
+  for (let at = 0; at < list.length; at += 2) pairs.push([list[at]!.toString(), list[at + 1]!.toString()]);
+  return Object.fromEntries(pairs);
 }
 
 /** How many entries were added before those that the stream has after the position. */
