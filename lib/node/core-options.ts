@@ -22,7 +22,7 @@ const CLIENTS_SHARE = 0.8;
 /** Sources keep their positions as keys. They need no history, and the app's limits must not apply to them. */
 const SOURCE_CHANNELS = {
   pattern: `${SOURCE_PREFIX}*`,
-  history: { messages: 1, bytes: LIMITS.dataBytesMax, ageMs: 60_000 },
+  history: { messages: 1, bytes: LIMITS.entryDataBytesMax, ageMs: 60_000 },
   hasPresence: false,
   keys: LIMITS.keysMax,
 };

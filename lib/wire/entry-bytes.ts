@@ -312,7 +312,7 @@ export class EntryReader implements EntryBytes {
       malformed('names');
     if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
     if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
-    if (start + this.length - this.#dataAt > LIMITS.dataBytesMax * 2) malformed('data');
+    if (start + this.length - this.#dataAt > LIMITS.entryDataBytesMax) malformed('data');
     return this;
   }
 

@@ -19,6 +19,8 @@ export const LIMITS = {
   /** One frame before the client has sent its token, when it only needs to send `connect`. */
   unauthenticatedFrameBytesMax: 8 * KiB,
   batchMessagesMax: 1_000,
+  /** The data of an entry between nodes and on disk. Checkpoints of sources use it all. */
+  entryDataBytesMax: 128 * KiB,
   tokenBytesMax: 4 * KiB,
   /** The query of a URL. */
   queryBytesMax: 8 * KiB,

@@ -95,7 +95,7 @@ function entriesFromV1(channel: unknown, entries: unknown): unknown[] {
       explicitId: text(id, LIMITS.messageIdBytesMax),
       publisher: text(publisher, LIMITS.publisherBytesMax),
       seq: uint(seq),
-      data: data instanceof Uint8Array ? data : text(data, 2 * LIMITS.dataBytesMax),
+      data: data instanceof Uint8Array ? data : text(data, LIMITS.entryDataBytesMax),
       kind: kind === undefined ? undefined : kindOf(uint(kind)),
     };
     const place = { ...NO_PLACE, log: text(log, 8) as LogId, s: uint(s), stamp: uint(time) * STAMPS_PER_MS };

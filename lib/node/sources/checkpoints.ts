@@ -8,6 +8,7 @@ import { SOURCE_PREFIX } from '../../core/session/grants.js';
 import type { AppendResult } from '../../core/types.js';
 import type { Data } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
 import { ID_BYTES } from '../app/publish.js';
 import { readState } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
@@ -37,9 +38,9 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** A checkpoint is stored as one message, so its messages, position and notice must fit into 64 KiB together. */
-export const MESSAGES_BYTES_MAX = 44 * 1024;
 const POSITION_BYTES_MAX = 16 * 1024;
+/** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
+export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
 const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as const;
 
 /** Another node has run the source meanwhile, or runs it now. */
