@@ -56,6 +56,8 @@ export class Handover {
   readonly #timeAt: (now: number) => number;
   /** Slots that this node will hold once it is alive. */
   #slots: readonly Slot[] = [];
+  /** The nodes to fetch them from. The table in use may not list them yet, because it follows the members a moment later. */
+  #sources: readonly NodeId[] = [];
   /** Null until `prepare` is called. */
   #fetches: Map<NodeId, Fetch> | null = null;
   #progressAt = 0;
@@ -80,12 +82,13 @@ export class Handover {
     const slots: Slot[] = [];
     for (let i = 0; i < next.holders.length; i++) if (next.holders[i] === self) slots.push(Math.floor(i / copies));
     this.#slots = slots;
+    this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
     this.#fetches = new Map();
     this.tick(now);
   }
 
   get isPrepared(): boolean {
-    return this.#fetches !== null && this.#copies.livePeers().every(({ id }) => this.#isDone(this.#fetches!.get(id)));
+    return this.#fetches !== null && this.#sources.every((id) => this.#isDone(this.#fetches!.get(id)));
   }
 
   /** When entries last arrived that this node was waiting for. */
@@ -97,7 +100,8 @@ export class Handover {
   tick(now: number): void {
     this.#now = now;
     if (this.#fetches === null) return;
-    for (const peer of this.#copies.livePeers()) {
+    for (const id of this.#sources) {
+      const peer = this.#copies.peer(id);
       if (!peer.isUp) continue;
       const end = Math.min(SLOTS_PER_REQUEST, this.#slots.length);
       const fetch = this.#fetches.get(peer.id) ?? { done: -1, end, request: 0, repeatAt: 0, held: null, missing: 0 };
