@@ -31,5 +31,5 @@ export function figureTable(figures: readonly Figure[]): string {
 export function missedGoals(figures: readonly Figure[]): string[] {
   return figures
     .filter(isMissed)
-    .map(({ name, value, goalMax }) => `${name}: ${value}, the goal is at most ${goalMax}`);
+    .map(({ name, value, goalMax }) => `${name}: ${printed(value)}, the goal is at most ${goalMax}`);
 }

@@ -6,7 +6,6 @@
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
-import type { Work } from '../slices.js';
 import type { Table } from '../table/table.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
@@ -20,8 +19,8 @@ import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
 import { Receiver } from './receiver.js';
 import { Retention } from './retention.js';
 import { Sender } from './sender.js';
-import type { SlotState } from './slot.js';
 import { copyStore } from './slot-copy.js';
+import { SlotRound } from './slot-round.js';
 import { ChannelStore } from './store.js';
 import { Takeover } from './takeover.js';
 
@@ -32,8 +31,6 @@ const RETENTION_INTERVAL_MS = 1_000;
 const SWEEP_AT_ONCE_COST = 500;
 /** If `tick` comes this late, other nodes may have declared this one dead meanwhile. */
 const LATE_TIMER_MS = 1_000;
-/** The cost (../slices.ts) of looking at the logs and copies of a slot. */
-const SLOT_COST = 5;
 
 export class Channels {
   /** Everything that is held. Other parts of the core only read it. */
@@ -49,6 +46,8 @@ export class Channels {
   readonly #eviction: Eviction;
   readonly #keyUpkeep: KeyUpkeep;
   readonly #journal: Journal | null;
+  readonly #updateHolders: SlotRound;
+  readonly #syncSlots: SlotRound;
   /** When `tick` does each of these next; 0 before it first runs. */
   #timeoutCheckAt = 0;
   #retentionAt = 0;
@@ -62,6 +61,8 @@ export class Channels {
       isServed: (slot) => this.serves(slot),
       onGap: (channel, now) => this.#delivery.addGap(channel, now),
     });
+    this.#updateHolders = new SlotRound(this.store.slots, ports.slices);
+    this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
     this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
     this.#delivery = new Delivery(this.store, this.copies, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
@@ -100,8 +101,7 @@ export class Channels {
 
   // the members
 
-  /** Adopts a table. `live` are the members that are alive. */
-  /** `machines`: the size of the cluster, in which earlier identities of a node do not count. */
+  /** Adopts a table. `live`: the members that are alive. `machines`: the size of the cluster, in which earlier identities of a node do not count. */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
@@ -114,8 +114,7 @@ export class Channels {
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
-    if (!this.copies.setNextTable(next)) return;
-    this.#forEachSlot((slot) => this.copies.replicateSlot(slot, now));
+    if (this.copies.setNextTable(next)) this.#onHoldersChange(now);
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
@@ -129,22 +128,10 @@ export class Channels {
 
   /** Sends the holders what they lack, and checks again what is committed. */
   #onHoldersChange(now: number): void {
-    this.#forEachSlot((slot) => {
+    this.#updateHolders.start((slot) => {
       this.copies.replicateSlot(slot, now);
       for (const log of slot.logs) this.#delivery.recheckCommit(log);
     });
-  }
-
-  /** Visits the first hundred slots at once, and the others in slices. */
-  #forEachSlot(visit: (slot: SlotState) => void): void {
-    const { slots } = this.store;
-    function* visitAll(): Work {
-      for (const slot of slots) {
-        visit(slot);
-        yield SLOT_COST;
-      }
-    }
-    this.#ports.slices.start(visitAll());
   }
 
   /**
@@ -257,7 +244,7 @@ export class Channels {
 
   #sync(now: number): void {
     this.copies.expireExtraCopies(now);
-    this.#forEachSlot((slot) => {
+    this.#syncSlots.start((slot) => {
       this.#sender.sync(slot, now);
       this.#retention.forgetLogs(slot, now);
     });

@@ -63,9 +63,7 @@ export class Copies {
   }
 
   peer(id: NodeId): Peer {
-    const peer = this.#peers.get(id) ?? new Peer(id);
-    this.#peers.set(id, peer);
-    return peer;
+    return this.#peers.get(id) ?? this.#peers.set(id, new Peer(id)).get(id)!;
   }
 
   /** Live nodes other than this one. */
@@ -195,9 +193,11 @@ export class Copies {
     const ids =
       this.role(number) === ROLE.none
         ? [this.#table?.ownerOf(number)]
-        : [...this.#table!.holdersOf(number), ...(this.#nextTable?.holdersOf(number) ?? [])];
-    const named = ids.flatMap((id) => (id === undefined || id === this.self.id ? [] : [this.peer(id)]));
-    const targets = [...new Set([...named, ...(this.#extra.get(slot)?.keys() ?? [])])];
+        : this.#table!.holdersOf(number).concat(this.#nextTable?.holdersOf(number) ?? []);
+    const extra = this.#extra.get(slot);
+    if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
+    const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
+    const targets = others.map((id) => this.peer(id!));
     this.#targets[number] = targets;
     return targets;
   }

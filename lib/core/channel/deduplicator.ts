@@ -21,7 +21,7 @@ type EntryAt = (channel: Channel, address: number) => EntryReader;
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
 /** The cost of freeing an id: see ../slices.ts. */
-const FREE_COST = 0.5;
+const FREE_COST = 2;
 
 export class Deduplicator {
   readonly #entries: Entries;

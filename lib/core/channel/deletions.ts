@@ -7,7 +7,7 @@ import { type Entries, editOf } from './entries.js';
 import type { KeyStore } from './key-store.js';
 
 /** The cost of erasing an entry: see ../slices.ts. */
-const ERASE_COST = 0.5;
+const ERASE_COST = 3;
 
 export class Deletions {
   readonly #entries: Entries;

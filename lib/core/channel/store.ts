@@ -84,7 +84,7 @@ export class ChannelStore {
 
   // what is held
 
-  get slots(): Iterable<SlotState> {
+  get slots(): readonly SlotState[] {
     return this.#slots;
   }
 

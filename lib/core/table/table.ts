@@ -113,7 +113,7 @@ export class Table {
   /** The nodes that hold the slot now, owner first. */
   holdersOf(slot: Slot): NodeId[] {
     const { copies } = this.parameters;
-    return this.#idsOf(this.holders.subarray(slot * copies, (slot + 1) * copies));
+    return this.#idsOf(this.holders, slot * copies, (slot + 1) * copies);
   }
 
   /** All members, live or not; the first live one owns the slot. It is slow, so use it only for single slots. */
@@ -121,12 +121,9 @@ export class Table {
     return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
   }
 
-  #idsOf(indices: Iterable<number>): NodeId[] {
+  #idsOf(indices: ArrayLike<number>, from = 0, to = indices.length): NodeId[] {
     const ids: NodeId[] = [];
-    for (const index of indices) {
-      const member = this.members[index];
-      if (member !== undefined) ids.push(member.id);
-    }
+    for (let i = from; i < to; i++) if (indices[i]! >= 0) ids.push(this.members[indices[i]!]!.id);
     return ids;
   }
 }

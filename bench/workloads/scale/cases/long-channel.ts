@@ -96,6 +96,8 @@ export const expiry: ScaleCase = {
   async run(bed, size) {
     await fill(bed, size);
     const expired = (): Promise<number> => metric(bed, 'halod_evicted_total');
+    // the first request for metrics loads their library
+    await expired();
     return bed.measure(async () => {
       const before = await expired();
       await pause(4_000);

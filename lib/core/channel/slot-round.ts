@@ -1,0 +1,42 @@
+/**
+ * Visits all slots: the first hundred at once, and the others in slices. One join starts several rounds within moments, so a new
+ * round takes the place of one that is under way, and begins where that has come to.
+ */
+import type { Slices } from '../slices.js';
+import type { SlotState } from './slot.js';
+
+/** The cost (../slices.ts) of looking at the logs and copies of a slot. */
+const SLOT_COST = 5;
+const SLOTS_AT_ONCE = 100;
+
+export class SlotRound {
+  readonly #slots: readonly SlotState[];
+  readonly #advance: (budget: number) => void;
+  #visit: (slot: SlotState) => void = () => undefined;
+  /** The slots of this round, and how many of them are left. The others were added later, and are up to date. */
+  #count = 0;
+  #left = 0;
+  #next = 0;
+
+  /** `slots` only grows at its end. */
+  constructor(slots: readonly SlotState[], slices: Pick<Slices, 'job'>) {
+    this.#slots = slots;
+    this.#advance = slices.job(() => this.#visitAll());
+  }
+
+  start(visit: (slot: SlotState) => void): void {
+    this.#visit = visit;
+    this.#count = this.#slots.length;
+    this.#left = this.#count;
+    this.#advance(SLOTS_AT_ONCE * SLOT_COST);
+  }
+
+  *#visitAll(): Generator<number, void> {
+    while (this.#left > 0) {
+      this.#left--;
+      this.#visit(this.#slots[this.#next]!);
+      this.#next = (this.#next + 1) % this.#count;
+      yield SLOT_COST;
+    }
+  }
+}
