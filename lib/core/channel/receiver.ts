@@ -140,7 +140,7 @@ export class Receiver {
   #recordSender(peer: Peer | null, log: SlotLog, s: number, now: number): void {
     if (peer === null) return;
     log.progressOf(peer).onConfirmed(s);
-    if (log.writer?.node === peer.id && this.#copies.role(log.slot.number) !== ROLE.none) {
+    if (this.#copies.role(log.slot.number) !== ROLE.none && log.writer?.node === peer.id) {
       // both nodes consider themselves the owner; until their tables agree, each holds a copy of what the other writes
       this.#twoOwners++;
       this.#copies.addExtraCopy(log.slot, peer, now);
