@@ -94,6 +94,8 @@ const COMMON_KEYS = new Array<{ readonly name: string; readonly quoted: Uint8Arr
 for (const name of ['channel', 'data', 'id', 'messages', 'publisher', 'ref', 'seq', 'type'])
   COMMON_KEYS[name.charCodeAt(0)] = { name, quoted: Buffer.from(`"${name}"`) };
 
+const NO_PUBLISHER = { text: Buffer.alloc(0) as Buffer, value: '' };
+
 /** For `skipValue`: the closing brackets of the open lists and objects. */
 const closings = new Uint8Array(LIMITS.jsonValuesMax);
 
@@ -107,7 +109,7 @@ class Scanner {
   /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
   #bits = 0;
   #hasEscapes = false;
-  #lastPublisher = '';
+  #lastPublisher = NO_PUBLISHER;
 
   constructor(json: Buffer | string, start: number, end?: number) {
     this.#bytes = (typeof json === 'string' ? Buffer.from(json) : json) as BufferWithSlices;
@@ -164,10 +166,19 @@ class Scanner {
     return common.name;
   }
 
+  /** The messages of a frame mostly have the same one. */
   #publisher(): unknown {
-    const value = this.#value(this.#lastPublisher);
-    if (typeof value === 'string') this.#lastPublisher = value;
-    return value;
+    this.#peek();
+    const { text, value } = this.#lastPublisher;
+    const start = this.#at;
+    if (text.length > 0 && this.#hasBytes(text)) {
+      this.#at += text.length;
+      return value;
+    }
+    const publisher = this.#value();
+    if (typeof publisher === 'string')
+      this.#lastPublisher = { text: this.#bytes.subarray(start, this.#at), value: publisher };
+    return publisher;
   }
 
   data(): string | typeof TOO_DEEP {
@@ -185,9 +196,9 @@ class Scanner {
     return this.#bits < 0x80 ? this.#bytes.latin1Slice(start, this.#at) : this.#bytes.utf8Slice(start, this.#at);
   }
 
-  #value(recent = ''): unknown {
+  #value(): unknown {
     const first = this.#peek();
-    if (first === QUOTE) return this.#string(recent);
+    if (first === QUOTE) return this.#string();
     const start = this.#at;
     this.skipValue();
     let number = 0;
@@ -199,17 +210,14 @@ class Scanner {
     return number;
   }
 
-  /** `recent`: a string that is returned if this one is the same. */
-  #string(recent = ''): string {
+  #string(): string {
     this.#bits = 0;
     this.#hasEscapes = false;
     const bytes = this.#bytes;
     const from = this.#skipString();
     const to = this.#at - 1;
     if (this.#hasEscapes) return JSON.parse(bytes.utf8Slice(from - 1, to + 1)) as string;
-    if (this.#bits >= 0x80) return bytes.utf8Slice(from, to);
-    if (to - from === recent.length && this.#has(recent, from)) return recent;
-    return bytes.latin1Slice(from, to);
+    return this.#bits < 0x80 ? bytes.latin1Slice(from, to) : bytes.utf8Slice(from, to);
   }
 
   // checking

@@ -2,7 +2,7 @@
  * A frame between nodes, in MessagePack: [digest of the known members, iteration, …messages]. Every message is a positional array
  * that begins with the number of its type.
  */
-import { Packr, Unpackr } from 'msgpackr';
+import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { MalformedFrame } from './errors.js';
 import { LIMITS } from './limits.js';
 import { scanMsgpack } from './msgpack-scan.js';
@@ -11,7 +11,7 @@ import type { EncodedMessage } from './routing.js';
 /** More than this is sent as several frames, so that a large transfer does not delay the messages after it. */
 export const FRAME_BYTES_TARGET = 1024 * 1024;
 
-/** msgpackr writes frames one after the other into a buffer of this size. */
+/** msgpackr writes frames into a buffer of this size. */
 const PACK_BUFFER_BYTES = 64 * 1024;
 
 const DIGEST_CHARS_MAX = 16;
@@ -26,7 +26,8 @@ const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 
 export function encodeFrame(viewDigest: string, iteration: string, messages: readonly EncodedMessage[]): Uint8Array {
-  const bytes = packr.pack([viewDigest, iteration, ...messages]);
+  // copied, so that msgpackr can use its buffer again: each new one is so large that it needs new pages from the system
+  const bytes = Buffer.from(packr.pack([viewDigest, iteration, ...messages], RESET_BUFFER_MODE));
   // after a large frame msgpackr would keep a buffer of four times its size, so give it a small one again
   if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACK_BUFFER_BYTES));
   return bytes;

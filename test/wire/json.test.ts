@@ -88,3 +88,10 @@ test('what follows the end of the data does not count', (t) => {
     for (let end = 1; end <= bytes.length; end++) t.is(isData(bytes, 1, end), isData(bytes.toString('utf8', 1, end)));
   }
 });
+
+test('each message of a frame has its own publisher, however alike they are', (t) => {
+  const text = JSON.stringify(
+    ['ab', 'ab', 'abc', 'ab', 'a"', 'a"', 1, 12, 'é', 'é'].map((publisher) => ({ publisher })),
+  );
+  t.deepEqual(parseMessages(text), JSON.parse(text));
+});

@@ -8,7 +8,7 @@ import { CLOSE } from '../../wire/errors.js';
 import { HandshakeError, type Refusal, type RefusalCode, type Role, refusalReason } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
 import { escapeControls } from '../log.js';
-import { binaryFrame, maskedFrame } from '../transports/frames.js';
+import { binaryHead } from '../transports/frames.js';
 import { bypassesWs, limitPayload, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
 import { frameFromV1, frameToV1 } from './legacy-v1.js';
@@ -53,6 +53,9 @@ const CLOSE_CODES: Readonly<Partial<Record<RefusalCode, number>>> = {
   unneeded: CLOSE.normal,
   stopping: CLOSE.goingAway,
 };
+
+/** Up to this length, copying a frame behind its head costs less than writing two buffers. */
+const JOINED_BYTES_MAX = 4_000;
 
 export class PeerLink {
   readonly role: Role;
@@ -166,8 +169,13 @@ export class PeerLink {
   #send(bytes: Uint8Array): void {
     const socket = socketOf(this.#socket);
     if (socket === null) return;
-    if (!bypassesWs) this.#socket.send(bytes, { binary: true, compress: false });
-    else socket.write(this.role === 'dialer' ? maskedFrame(bytes) : binaryFrame(bytes));
+    if (!bypassesWs) return this.#socket.send(bytes, { binary: true, compress: false });
+    const head = binaryHead(bytes.length, this.role === 'dialer');
+    if (bytes.length <= JOINED_BYTES_MAX) return void socket.write(Buffer.concat([head, bytes]));
+    socket.cork();
+    socket.write(head);
+    socket.write(bytes);
+    socket.uncork();
   }
 
   #onMessage(data: Buffer, isBinary: boolean): void {

@@ -154,19 +154,15 @@ function webSocketFrame(firstByte: number, payload: Uint8Array): Buffer {
 const MASKED = 0x80;
 const MASK_BYTES = 4;
 
-/** A binary message from the side that opened the connection. It must be masked, and this uses a mask of zeros. */
-export function maskedFrame(payload: Uint8Array): Buffer {
-  const head = headBytes(payload.length);
-  const frame = Buffer.allocUnsafe(head + MASK_BYTES + payload.length);
-  writeHead(frame, BINARY_FRAME, payload.length);
-  frame[1]! |= MASKED;
-  frame.fill(0, head, head + MASK_BYTES);
-  frame.set(payload, head + MASK_BYTES);
-  return frame;
-}
-
-export function binaryFrame(payload: Uint8Array): Buffer {
-  return webSocketFrame(BINARY_FRAME, payload);
+/** What precedes a binary message. The side that opened the connection must mask it, and this uses a mask of zeros. */
+export function binaryHead(length: number, isMasked: boolean): Buffer {
+  const head = Buffer.allocUnsafe(headBytes(length) + (isMasked ? MASK_BYTES : 0));
+  const maskAt = writeHead(head, BINARY_FRAME, length);
+  if (isMasked) {
+    head[1]! |= MASKED;
+    head.writeUInt32BE(0, maskAt);
+  }
+  return head;
 }
 
 /** Bytes before a payload of this length: RFC 6455 encodes the length in 7, 16 or 64 bits. */
