@@ -13,7 +13,7 @@ import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
-import { entryOf, successOf, type WaitingPublish } from './waiting-publish.js';
+import type { WaitingPublish } from './waiting-publish.js';
 
 /** Shared, so it must not be changed. */
 const NO_ENTRIES: Entry[] = [];
@@ -148,7 +148,7 @@ export class Delivery {
       this.#toAnswer.push(next);
       const { channel, s, stamp } = next;
       const { commits } = this.#ports;
-      if (commits?.watches(channel.name)) commits.onCommitted(entryOf(next, channel.othersInHead(log)));
+      if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
       // earlier entries wait for delivery, so `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
       const part = channel.partOf(log);
@@ -156,7 +156,7 @@ export class Delivery {
         this.#skip(channel, part, s, now);
       } else {
         channel.setDelivered(part, s, stamp);
-        this.#deliver(channel, entryOf(next, channel.othersInHead(log)), now);
+        this.#deliver(channel, next.toEntry(), now);
       }
     }
     if (pending.length > 0) return;
@@ -265,7 +265,7 @@ export class Delivery {
     const copies = log.copiesOf(s);
     // if the publisher sent the message again, it may have been delivered long ago and have lost a copy since
     const isStored = copies >= this.#copies.requiredHolders && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
-    if (isStored) this.#answer(publish, successOf(publish, copies));
+    if (isStored) this.#answer(publish, publish.success(copies));
     else this.#toAnswer.push(publish);
   }
 

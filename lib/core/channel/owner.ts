@@ -26,6 +26,7 @@ import { refusalOfDeletion, refusalOfEdit, refusalOfKey } from './key-rules.js';
 import type { SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
+import { WaitingPublish } from './waiting-publish.js';
 
 const TOO_FEW_NODES = refusal('copies');
 const CHANNEL_ENDED = refusal('ended');
@@ -142,11 +143,10 @@ export class Owner {
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
     const slot = this.#store.slot(channel.slot.number);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
-    const stamp = this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
+    this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
     const address = log.recentAddress(log.end)!;
     this.#journal?.onAppended(address);
-    const { buffer, start } = this.#store.entries.at(address);
-    const publish = { request, channel, log, s: log.end, stamp, buffer, start, since: now, isAnswered: false };
+    const publish = new WaitingPublish(request, channel, log, this.#store.entries.at(address), now);
     this.#delivery.onAppended(publish);
     const forwarder = this.#copies.replicateNewEntry(log, request.ackDelegate?.node, now);
     if (forwarder !== null && this.#mayDelegate(channel)) forwarder.delegate(publish);
@@ -198,8 +198,7 @@ export class Owner {
     } else if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) request.done(OVERLOADED);
     else {
       const { log } = this.#store.entries.partAt(channel, address);
-      const { s, stamp, buffer, start } = this.#store.entries.at(address);
-      this.#delivery.onDuplicate({ request, channel, log, s, stamp, buffer, start, since: now, isAnswered: false });
+      this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
     }
   }
 }

@@ -13,7 +13,7 @@ import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
 import type { ChannelStore } from './store.js';
-import { successOf, type WaitingPublish } from './waiting-publish.js';
+import type { WaitingPublish } from './waiting-publish.js';
 
 /** Up to this many entries, sending what the peer may already have costs less than asking first. */
 const ASK_ABOVE_ENTRIES = 16;
@@ -149,7 +149,7 @@ export class Sender {
   /** Lets the peer answer the publish, which two nodes hold once the peer has the entry. Call it after sending the push. */
   #delegate(peer: Peer, publish: WaitingPublish): void {
     const { request, log, s, isAnswered } = publish;
-    if (!isAnswered && log.progressOf(peer).next > s) request.ackDelegate!.delegate(successOf(publish, 2));
+    if (!isAnswered && log.progressOf(peer).next > s) request.ackDelegate!.delegate(publish.success(2));
   }
 
   // what copies have not confirmed

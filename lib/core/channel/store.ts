@@ -191,8 +191,8 @@ export class ChannelStore {
     return Math.max(Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS, slot.lastStamp + 1);
   }
 
-  /** Appends a publish to a log of this process. Returns the stamp of the entry. `askedAt`: see `Deletion`. */
-  append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): number {
+  /** Appends a publish to a log of this process. `askedAt`: see `Deletion`. */
+  append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): void {
     const slot = this.slot(log.slot.number);
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
     const part = channel.partOf(log);
@@ -206,7 +206,6 @@ export class ChannelStore {
     const end = placeEntry(segment.buffer, start, unplaced, place);
     const address = this.entries.addWritten(segment, end);
     this.#index(channel, part, address, this.#reader.read(segment.buffer, start), now, askedAt);
-    return stamp;
   }
 
   /** Adds an entry from a peer or the journal. Returns null if it comes too late: retention removed all up to its stamp. */
