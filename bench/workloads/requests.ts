@@ -3,7 +3,8 @@ import { WIRES } from '../peers/wires/registry.js';
 import type { Workload } from './workload.js';
 
 const CHANNELS = 1_000;
-const WARM_UP_S = 5;
+/** Node has compiled its code after about this many requests, however long a machine takes for them. */
+const WARM_UP = { requests: 60_000, stepSeconds: 5, stepsMax: 6 } as const;
 
 export const requests: Workload = {
   name: 'requests',
@@ -22,7 +23,8 @@ export const requests: Workload = {
     nodes: 3,
     setup: ({ bytes }) => ({ kind: 'shared', readers: 0, channels: CHANNELS, payloadBytes: bytes }),
     async run(testbed, { seconds }) {
-      await testbed.publisher.publishOverHttp(connections, WARM_UP_S);
+      for (let step = 0, sent = 0; step < WARM_UP.stepsMax && sent < WARM_UP.requests; step++)
+        sent += (await testbed.publisher.publishOverHttp(connections, WARM_UP.stepSeconds)).count;
       const from = await testbed.mark();
       const { count, p99Ms, refused } = await testbed.publisher.publishOverHttp(connections, seconds);
       const { serverMs, seconds: took, otherCores } = await testbed.since(from);
