@@ -311,3 +311,18 @@ test('a node that cannot write the messages of a peer to its journal stops, inst
   t.throws(() => cluster.run(100), { instanceOf: JournalError });
   t.is(second.result, undefined);
 });
+
+test('a publish with the highest possible age costs no link', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const results: boolean[] = [];
+  const message = { user: '', explicitId: 'x', publisher: '', seq: 0, data: '1' };
+  const firstTriedAt = cluster.now - Number.MAX_SAFE_INTEGER;
+  cluster.run(10);
+  for (let i = 0; i < 9; i++) {
+    const done = ({ ok }: { ok: boolean }): void => void results.push(ok);
+    cluster.nodes[0]!.core.publish({ ...message, channel: `room:${i}`, firstTriedAt, done }, cluster.now);
+  }
+  cluster.run(100);
+  t.deepEqual(results, Array(9).fill(true));
+});

@@ -423,7 +423,8 @@ export class PublishRouter {
     publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
-    const ageMs = Math.max(0, Math.round(now - publish.firstTriedAt));
+    // a publisher may name any age, and the peer would close the link at a number that is not exact
+    const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
     this.#ports.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
   }
 }
