@@ -68,7 +68,7 @@ export class Slices {
     };
   }
 
-  /** Runs one slice. Call it once per turn, after everything that somebody waits for has been sent. */
+  /** Runs one slice. Call it once per turn, after the messages of that turn have been sent. */
   run(now: number): void {
     this.#now = now;
     for (let left = this.#costPerTurn; left > 0 && this.hasWork; )

@@ -62,7 +62,7 @@ export class Deletions {
     }
   }
 
-  /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that nobody can notice. */
+  /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that no reader gets it meanwhile. */
   eraseIfCleared(channel: Channel, address: number): void {
     const clearing = channel.deletionNaming(null);
     if (clearing !== undefined && this.#entries.stampOf(address) < clearing.stamp)

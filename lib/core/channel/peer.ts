@@ -41,7 +41,7 @@ export class Peer implements Replica {
   #queuedLogs: ReplicaProgress[] = [];
   /** When the queued logs have to be sent. */
   #dueAt = Number.POSITIVE_INFINITY;
-  /** Slots of which the peer lacks older entries, for which nobody waits. They are sent in steps, the next at `#backlogAt`. */
+  /** Slots of which the peer lacks older entries, for which no publisher or reader waits. They are sent in steps, the next at `#backlogAt`. */
   readonly #backlog = new Set<SlotState>();
   #backlogAt = 0;
   #backlogInFlight = 0;
@@ -218,7 +218,7 @@ export class Peer implements Replica {
   takeMessages(): ReplicationMessage[] {
     const messages: ReplicationMessage[] = [];
     if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
-    const offers = this.#offers.size === 0 ? [] : [...this.#offers].map((log) => log.held);
+    const offers = [...this.#offers].map((log) => log.held);
     for (let i = 0; i < offers.length; i += LIMITS.digestItemsMax) {
       messages.push({ type: 'offer', held: offers.slice(i, i + LIMITS.digestItemsMax) });
     }

@@ -1,7 +1,7 @@
 /**
  * Sends at the end of a turn what is queued for peers: to each peer one push with the entries that it lacks, then confirmations
  * and other messages. Recent entries are sent as the bytes that are in memory; `copySlot` collects the rest. Older entries
- * for which nobody waits, as for a node that joins, are a backlog that goes out in small steps with rests between them. Copies
+ * that no client waits for, as when a node joins, are a backlog that goes out in small steps with rests between them. Copies
  * that do not confirm are asked from time to time what they hold.
  */
 import { LIMITS } from '../../wire/limits.js';

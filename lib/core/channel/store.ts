@@ -243,7 +243,7 @@ export class ChannelStore {
     this.#skipTo(channel, part, s, now);
   }
 
-  /** Entries that this node has missed may have cleared the channel. Then a new message with an older one's id is no duplicate. */
+  /** Entries that this node has missed may have cleared the channel. Then a new message with an older one's id is not a duplicate. */
   #freeIdsIfCleared(channel: Channel, newStamp: number): void {
     if (channel.takeUnseenRemovals()) this.deduplicator.freeIds(channel, newStamp - 1);
   }

@@ -43,7 +43,7 @@ export interface SessionSink {
   readonly full?: boolean;
   /** The client's user or address has sent or received too much, so requests that still wait get an error. */
   readonly isInDebt?: boolean;
-  /** Charges the client's user and address for costly work, as so many messages. */
+  /** Charges the client's user and address for costly work, counted in messages. */
   charge?(messages: number): void;
   /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */
   refresh?(): void;
