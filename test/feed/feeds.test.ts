@@ -336,7 +336,11 @@ test('many entries at once go to a peer in messages that fit a frame', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 1, after: 'now' }, 0);
   const data = 'x'.repeat(LIMITS.dataBytesMax);
-  const entries = Array.from({ length: 100 }, (_, i) => ({ ...newEntry({ ...MESSAGE, explicitId: `${i}`, data }), logId: A, s: i + 1 }));
+  const entries = Array.from({ length: 100 }, (_, i) => ({
+    ...newEntry({ ...MESSAGE, explicitId: `${i}`, data }),
+    logId: A,
+    s: i + 1,
+  }));
   harness.commit(...entries);
   harness.peers.flush();
   const sent = harness.sent.flatMap(({ message }) => (message.type === 'feed-entries' ? [message] : []));
