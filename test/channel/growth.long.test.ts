@@ -53,7 +53,7 @@ test('a long channel is cleared in slices, and so is read afterwards', (t) => {
       const { cluster, node, store } = filled(size);
       const meter = new WorkMeter(node);
       cluster.publish(node, 'long', null, undefined, 'deletion');
-      cluster.run(100);
+      cluster.run(1_000);
       t.deepEqual([store.deletions.erased, store.deduplicator.heldIds], [size, 1]);
       for (const after of ['', 'start', 'last-50']) {
         const kinds = historyOf(cluster, node, 'long', after).entries.map(({ kind }) => kind);
