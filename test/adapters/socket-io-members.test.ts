@@ -20,6 +20,8 @@ for (const [mode, options] of MODES) {
     const { io, url } = await serve(t, first!, { ...options, ...adapterOf(first!) });
     const got: unknown[] = [];
     await client(t, url, got);
+    // the first server has to listen already, which takes a moment if the second node owns the channel
+    await untilCounts(io.of('/'), 1);
     const late = new Server({ ...options, ...adapterOf(second!) });
     const state = { count: 0 };
     const fetched = late.fetchSockets();
