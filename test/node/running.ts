@@ -22,7 +22,9 @@ export async function startCluster(t: ExecutionContext, count: number, options: 
   await until(() => {
     const seen = nodes.map((node) => node.core.cluster());
     const complete = seen.every((each) => each.nodes.filter((other) => other.state === 'alive').length === count);
-    return complete && new Set(seen.map((each) => each.iteration)).size === 1;
+    // until a new owner serves its slots, subscriptions wait, and so miss messages that are not kept
+    const served = nodes.reduce((sum, { core }) => sum + core.channels.copies.servedSlots().length, 0);
+    return complete && new Set(seen.map((each) => each.iteration)).size === 1 && served === seen[0]!.slots;
   });
   return nodes;
 }

@@ -84,6 +84,7 @@ testWithOldest('Socket.IO 4.0 sends events and requests to other servers', async
   t.teardown(() => io.close());
   const got: unknown[] = [];
   await client(t, `http://127.0.0.1:${(http.address() as AddressInfo).port}`, got);
+  await untilCounts(io.of('/'), 1);
   const other = new Server({ adapter: createAdapter(second!) });
   other.emit('said', 'text');
   other.emit('said', Buffer.from('bytes'));
