@@ -144,6 +144,11 @@ test('an entry for readers must be of their channel, and of a log whose name nee
   t.throws(() => readDelivered(bytesOf(MESSAGE, { ...PLACE, log: 'a"b"c"d"' as LogId }), 'room', ''));
 });
 
+test('an entry for readers must not be followed by other bytes', (t) => {
+  const bytes = Buffer.concat([bytesOf(MESSAGE, PLACE), Buffer.alloc(1)]);
+  t.throws(() => readDelivered(bytes, 'room', ''), { message: /^malformed/ });
+});
+
 test('each tagged field is carried by itself', (t) => {
   for (const { name, parse } of TAGGED_FIELDS) {
     const field = { [name]: parse('1') };
