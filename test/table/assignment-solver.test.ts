@@ -5,6 +5,7 @@ import type { Assignment } from '../../lib/core/table/assignment.js';
 import { solveAssignment } from '../../lib/core/table/assignment-solver.js';
 import { CandidateLists } from '../../lib/core/table/candidates.js';
 import { loadBounds } from '../../lib/core/table/layout.js';
+import { finish } from '../../lib/core/table/steps.js';
 import type { TableMember } from '../../lib/core/table/types.js';
 import { anyMembers, anyParameters, countTo, membersOf, seeded } from './memberships.js';
 
@@ -16,10 +17,10 @@ function solve(
   depth: number,
 ): Assignment | undefined {
   const candidates = new CandidateLists(slots);
-  candidates.update(members, depth);
+  finish(candidates.update(members, depth));
   const { stride, nodes, costs } = candidates;
   const bounds = loadBounds({ slots, loadTolerance, copies: 1 }, members);
-  return solveAssignment({ slots, depth, bounds, stride, nodes, costs });
+  return finish(solveAssignment({ slots, depth, bounds, stride, nodes, costs }));
 }
 
 test('finds the optimum over all nodes from some candidates, or returns undefined if they are too few', (t) => {
@@ -45,7 +46,7 @@ test('assigns every slot to the node with the lowest cost + price', (t) => {
   const members = membersOf({ ids: countTo(23), weights: [1, 2, 4] });
   const slots = 1_024;
   const candidates = new CandidateLists(slots);
-  candidates.update(members, members.length);
+  finish(candidates.update(members, members.length));
   const { stride, nodes, costs } = candidates;
   const { owners, prices } = solve(slots, 0, members, members.length)!;
   for (let slot = 0; slot < slots; slot++) {

@@ -4,7 +4,7 @@ import test from 'ava';
 import fc from 'fast-check';
 import { LayoutCache } from '../../lib/core/table/layout.js';
 import { balanceOf } from '../../lib/core/table/plan.js';
-import { buildTable, type Table } from '../../lib/core/table/table.js';
+import { buildTable, type Table, tableInSteps } from '../../lib/core/table/table.js';
 import type { TableMember, TableParameters } from '../../lib/core/table/types.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { anyMembers, anyParameters, countTo, idOf, membersOf, seeded } from './memberships.js';
@@ -108,6 +108,19 @@ test('has one of three copies in a second zone as long as a node there is live, 
     const live = table.members.filter((member) => member.live);
     if (live.length < 3 || new Set(live.map((member) => member.zone)).size < 2) return;
     for (let slot = 0; slot < PLAIN.slots; slot++) t.true(zoneCount(table, table.holdersOf(slot)) >= 2);
+  });
+  fc.assert(property, seeded(t.log));
+});
+
+test('is the same if it is built in steps, with other tables built in between', (t) => {
+  const property = fc.property(anyParameters, anyMembers, anyMembers, fc.nat(20), (parameters, members, others, at) => {
+    const cache = new LayoutCache();
+    const steps = tableInSteps(parameters, members, cache);
+    let step = steps.next();
+    for (let i = 0; !step.done; i++, step = steps.next()) {
+      if (i === at) t.deepEqual(buildTable(parameters, others, cache).holders, buildTable(parameters, others).holders);
+    }
+    t.deepEqual(step.value.holders, buildTable(parameters, members).holders);
   });
   fc.assert(property, seeded(t.log));
 });

@@ -11,14 +11,16 @@
 import type { Assignment, AssignmentProblem } from './assignment.js';
 import { NodeQueue } from './node-queue.js';
 import { cheapestEntry, tunedPrices } from './prices.js';
+import { ENTRIES_PER_COST, overSlots, type Steps } from './steps.js';
 
 /**
  * The optimum over all nodes, or undefined if there are too few candidates to find it or to prove it. Then the caller tries again
  * with more.
  */
-export function solveAssignment(input: AssignmentProblem): Assignment | undefined {
-  const solver = new Solver(input);
-  if (!solver.pushExcess() || !solver.provesOptimal()) return undefined;
+export function* solveAssignment(input: AssignmentProblem): Steps<Assignment | undefined> {
+  const solver = new Solver(input, yield* tunedPrices(input));
+  yield* solver.assignCheapest();
+  if (!(yield* solver.pushExcess()) || !solver.provesOptimal()) return undefined;
   return { owners: solver.owners, prices: solver.prices };
 }
 
@@ -56,8 +58,8 @@ class Solver {
   #touchedCount = 0;
   readonly #queue = new NodeQueue();
 
-  constructor(input: AssignmentProblem) {
-    const { slots, nodes, costs } = input;
+  constructor(input: AssignmentProblem, prices: Float64Array) {
+    const { slots } = input;
     const { low, high } = input.bounds;
     const nodeCount = low.length;
     this.#input = input;
@@ -75,12 +77,19 @@ class Solver {
     this.#from = new Int32Array(nodeCount + 1);
     this.#settled = new Uint8Array(nodeCount + 1);
     this.#touched = new Int32Array(nodeCount + 1);
-    this.prices = tunedPrices(input);
-    for (let slot = slots - 1; slot >= 0; slot--) {
-      const entry = cheapestEntry(input, this.prices, slot);
-      this.#link(slot, nodes[entry]!, costs[entry]!);
-    }
-    this.#assignBlanks(high.reduce((sum, bound) => sum + bound, 0) - slots);
+    this.prices = prices;
+  }
+
+  /** Gives each slot to its cheapest node, whatever the bounds are. The last slot comes first, so that each list is in ascending order. */
+  *assignCheapest(): Steps<void> {
+    const { slots, depth, nodes, costs, bounds } = this.#input;
+    yield* overSlots(slots, depth, (from, to) => {
+      for (let slot = slots - 1 - from; slot >= slots - to; slot--) {
+        const entry = cheapestEntry(this.#input, this.prices, slot);
+        this.#link(slot, nodes[entry]!, costs[entry]!);
+      }
+    });
+    this.#assignBlanks(bounds.high.reduce((sum, bound) => sum + bound, 0) - slots);
   }
 
   /**
@@ -122,14 +131,18 @@ class Solver {
   }
 
   /** Pushes items from nodes with too many to nodes with room, along the cheapest chains. Returns false if there is none. */
-  pushExcess(): boolean {
+  *pushExcess(): Steps<boolean> {
+    const { slots, depth } = this.#input;
     for (let source = 0; source < this.#hub; source++) {
       while (this.#room[source]! < 0) {
         const target = this.#search(source);
         if (target === NONE) return false;
         this.#raisePrices(this.#distances[target]!);
         this.#shift(target, source);
+        // the search may have looked at all slots of each node that it reached
+        const entries = (this.#touchedCount * slots * depth) / this.#hub;
         this.#resetSearch();
+        yield entries / ENTRIES_PER_COST;
       }
     }
     return true;

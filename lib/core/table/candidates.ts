@@ -6,9 +6,12 @@
  * removed, and a list is computed again only if it has become too short.
  */
 import { type ScoreKeys, Scores, scoreKeys } from './scores.js';
+import { overSlots, type Steps } from './steps.js';
 
 /** Entries beyond those requested, so that a list rarely becomes too short when nodes leave. */
 const EXTRA_ENTRIES = 8;
+/** Computing a score takes as long as looking at this many entries. */
+const ENTRIES_PER_SCORE = 4;
 
 export interface WeightedMember {
   readonly id: string;
@@ -36,17 +39,14 @@ export class CandidateLists {
   }
 
   /** Updates all lists to hold at least min(depth, members) nodes. `members` are in id order, and indices refer to them. */
-  update(members: readonly WeightedMember[], depth: number): void {
+  *update(members: readonly WeightedMember[], depth: number): Steps<void> {
     const { slots } = this.scores;
     const wanted = Math.min(depth, members.length);
     const oldIndices = new Map(this.#members.map((member, index) => [identityOf(member), index]));
     const keptCount = members.filter((member) => oldIndices.has(identityOf(member))).length;
     const goneCount = this.#members.length - keptCount;
     // If the lists need more room, or most nodes are gone, it is cheaper to start again.
-    if (wanted > this.stride || goneCount > keptCount) {
-      this.#rebuildAll(members, wanted + EXTRA_ENTRIES);
-      return;
-    }
+    if (wanted > this.stride || goneCount > keptCount) return yield* this.#rebuildAll(members, wanted + EXTRA_ENTRIES);
     const newIndices = new Int16Array(this.#members.length).fill(-1);
     const joined: number[] = [];
     const keys: ScoreKeys[] = [];
@@ -58,12 +58,14 @@ export class CandidateLists {
     }
     this.keys = keys;
     this.#members = members;
-    this.#renumber(newIndices, goneCount > 0, keptCount);
-    for (const index of joined) this.#addNode(index);
-    for (let slot = 0; slot < slots; slot++) if (this.#lengths[slot]! < wanted) this.#rebuildList(slot);
+    yield* overSlots(slots, wanted, (from, to) => this.#renumber(from, to, newIndices, keptCount));
+    for (const index of joined) yield* this.#addNode(index);
+    yield* overSlots(slots, wanted, (from, to) => {
+      for (let slot = from; slot < to; slot++) if (this.#lengths[slot]! < wanted) this.#rebuildList(slot);
+    });
   }
 
-  #rebuildAll(members: readonly WeightedMember[], stride: number): void {
+  *#rebuildAll(members: readonly WeightedMember[], stride: number): Steps<void> {
     const { slots } = this.scores;
     this.stride = stride;
     this.nodes = new Int16Array(slots * stride);
@@ -72,14 +74,15 @@ export class CandidateLists {
     this.#ceilings.fill(Number.POSITIVE_INFINITY);
     this.#members = members;
     this.keys = members.map((member) => scoreKeys(member.id, member.weight));
-    for (let index = 0; index < members.length; index++) this.#addNode(index);
+    for (let index = 0; index < members.length; index++) yield* this.#addNode(index);
   }
 
   /** Gives the entries their new indices, and drops those of nodes that are gone (-1). */
-  #renumber(newIndices: Int16Array, hasGoneNodes: boolean, keptCount: number): void {
+  #renumber(firstSlot: number, endSlot: number, newIndices: Int16Array, keptCount: number): void {
     const { nodes, costs, stride } = this;
     const lengths = this.#lengths;
-    for (let slot = 0; slot < lengths.length; slot++) {
+    const hasGoneNodes = keptCount < newIndices.length;
+    for (let slot = firstSlot; slot < endSlot; slot++) {
       const start = slot * stride;
       const end = start + lengths[slot]!;
       let to = start;
@@ -106,8 +109,11 @@ export class CandidateLists {
     else this.#ceilings[slot] = length === 0 ? -1 : this.costs[slot * this.stride + length - 1]!;
   }
 
-  #addNode(index: number): void {
-    this.scores.eachBelow(this.keys[index]!, this.#ceilings, (slot, cost) => this.#insert(slot, index, cost));
+  #addNode(index: number): Steps<void> {
+    const insert = (slot: number, cost: number): void => this.#insert(slot, index, cost);
+    return overSlots(this.scores.slots, ENTRIES_PER_SCORE, (from, to) =>
+      this.scores.eachBelow(this.keys[index]!, this.#ceilings, from, to, insert),
+    );
   }
 
   #insert(slot: number, index: number, cost: number): void {

@@ -5,8 +5,9 @@
 import type { LoadBounds } from './assignment.js';
 import { solveAssignment } from './assignment-solver.js';
 import { CandidateLists } from './candidates.js';
-import { NodeRanking } from './node-ranking.js';
+import { baseOrders, NodeRanking } from './node-ranking.js';
 import { COST_SCALE } from './scores.js';
+import { overSlots, type Steps } from './steps.js';
 import type { TableMember, TableParameters } from './types.js';
 import { ZoneInterleaver } from './zones.js';
 
@@ -28,53 +29,71 @@ export interface Layout {
 export class LayoutCache {
   #candidates: CandidateLists | undefined;
   readonly #layouts = new Map<string, Layout>();
+  /** The lists serve one computation at a time. A caller that needs another one first takes this one to its end. */
+  #computation: Steps<void> | null = null;
 
   /** `key` is a text that differs whenever `parameters` or `members` do, apart from who is live. */
-  layout(parameters: TableParameters, members: readonly TableMember[], key: string): Layout {
-    let layout = this.#layouts.get(key);
-    if (layout === undefined) {
-      if (this.#candidates?.scores.slots !== parameters.slots) this.#candidates = new CandidateLists(parameters.slots);
-      layout = computeLayout(parameters, members, this.#candidates);
-    } else this.#layouts.delete(key);
-    // Keep the most recently used last, so that the others are deleted first.
-    this.#layouts.set(key, layout);
-    for (const oldest of this.#layouts.keys()) {
-      if (this.#layouts.size <= LAYOUTS_KEPT) break;
-      this.#layouts.delete(oldest);
+  *layout(parameters: TableParameters, members: readonly TableMember[], key: string): Steps<Layout> {
+    while (!this.#layouts.has(key)) {
+      this.#computation ??= this.#compute(parameters, members, key);
+      const step = this.#computation.next();
+      if (step.done === true) this.#computation = null;
+      else yield step.value;
     }
+    const layout = this.#layouts.get(key)!;
+    // Keep the most recently used last, so that the others are deleted first.
+    this.#layouts.delete(key);
+    this.#layouts.set(key, layout);
     return layout;
+  }
+
+  *#compute(parameters: TableParameters, members: readonly TableMember[], key: string): Steps<void> {
+    if (this.#candidates?.scores.slots !== parameters.slots) this.#candidates = new CandidateLists(parameters.slots);
+    this.#layouts.set(key, yield* computeLayout(parameters, members, this.#candidates));
+    if (this.#layouts.size > LAYOUTS_KEPT) this.#layouts.delete(this.#layouts.keys().next().value!);
   }
 }
 
-function computeLayout(
+function* computeLayout(
   parameters: TableParameters,
   members: readonly TableMember[],
   candidates: CandidateLists,
-): Layout {
+): Steps<Layout> {
   const bounds = loadBounds(parameters, members);
   for (let depth = Math.min(DEPTH_INITIAL, members.length); ; depth = Math.min(depth * 2, members.length)) {
-    candidates.update(members, depth);
-    const { nodes, costs, stride, scores } = candidates;
-    const assignment = solveAssignment({ slots: parameters.slots, stride, depth, nodes, costs, bounds });
+    yield* candidates.update(members, depth);
+    const { nodes, costs, stride } = candidates;
+    const problem = { slots: parameters.slots, stride, depth, nodes, costs, bounds };
+    const assignment = yield* solveAssignment(problem);
     if (assignment === undefined) {
       if (depth < members.length) continue;
       throw new Error('slot table: no assignment keeps the bounds of the loads');
     }
     const interleaver = new ZoneInterleaver(members.map((member) => member.zone));
-    const ranking = new NodeRanking(assignment, candidates, depth, interleaver, scores, candidates.keys);
-    return { ranking, firstNodes: firstNodesOf(ranking, parameters, members.length) };
+    const ranking = new NodeRanking(yield* baseOrders(problem, assignment), assignment.prices, candidates, interleaver);
+    return {
+      ranking,
+      firstNodes: yield* firstNodesOf(ranking, parameters, Math.min(parameters.copies, members.length), depth),
+    };
   }
 }
 
-function firstNodesOf(ranking: NodeRanking, { slots, copies }: TableParameters, nodeCount: number): Int16Array {
-  const count = Math.min(copies, nodeCount);
+/** The first `count` nodes of each slot's order. */
+function* firstNodesOf(
+  ranking: NodeRanking,
+  { slots, copies }: TableParameters,
+  count: number,
+  depth: number,
+): Steps<Int16Array> {
   const firstNodes = new Int16Array(slots * copies).fill(-1);
-  for (let slot = 0; slot < slots; slot++) {
-    let prefix = ranking.candidatePrefix(slot);
-    // too short if the next zone has no candidate left; then take the first longer beginning that suffices
-    if (prefix.length < count) for (prefix of ranking.longerPrefixes(slot)) if (prefix.length >= count) break;
-    for (let i = 0; i < count; i++) firstNodes[slot * copies + i] = prefix[i]!;
-  }
+  yield* overSlots(slots, depth + count, (from, to) => {
+    for (let slot = from; slot < to; slot++) {
+      let prefix = ranking.candidatePrefix(slot);
+      // too short if the next zone has no candidate left; then take the first longer beginning that suffices
+      if (prefix.length < count) for (prefix of ranking.longerPrefixes(slot)) if (prefix.length >= count) break;
+      for (let i = 0; i < count; i++) firstNodes[slot * copies + i] = prefix[i]!;
+    }
+  });
   return firstNodes;
 }
 

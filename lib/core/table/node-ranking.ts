@@ -6,13 +6,43 @@
  * The cost comes from a hash of node and slot; the price is higher if too many slots prefer the node (docs/design/table.md). Then zones are
  * interleaved (zones.ts). Because the order is fixed, a crash moves only the slots of the dead node, each to the next node.
  */
-import type { Assignment } from './assignment.js';
+import type { Assignment, AssignmentProblem } from './assignment.js';
 import type { CandidateLists } from './candidates.js';
 import type { ScoreKeys, Scores } from './scores.js';
+import { overSlots, type Steps } from './steps.js';
 import type { ZoneInterleaver } from './zones.js';
 
 /** If a slot's candidates do not yield enough holders, this many more nodes are ranked, and all only if that is not enough. */
 const EXTRA_NODES = 48;
+
+/** slots × depth: the candidates of each slot in base order. */
+export function* baseOrders(problem: AssignmentProblem, { owners, prices }: Assignment): Steps<Int16Array> {
+  const { slots, stride, depth, nodes, costs } = problem;
+  const base = new Int16Array(slots * depth);
+  const values = new Float64Array(depth);
+  yield* overSlots(slots, depth, (from, to) => {
+    for (let slot = from; slot < to; slot++) {
+      const start = slot * depth;
+      for (let i = 0; i < depth; i++) {
+        const node = nodes[slot * stride + i]!;
+        const value = node === owners[slot] ? Number.NEGATIVE_INFINITY : costs[slot * stride + i]! + prices[node]!;
+        // insertion sort: the owner first, then by cost + price, then by index
+        let at = i;
+        for (
+          ;
+          at > 0 && (values[at - 1]! > value || (values[at - 1] === value && base[start + at - 1]! > node));
+          at--
+        ) {
+          values[at] = values[at - 1]!;
+          base[start + at] = base[start + at - 1]!;
+        }
+        values[at] = value;
+        base[start + at] = node;
+      }
+    }
+  });
+  return base;
+}
 
 export class NodeRanking {
   readonly interleaver: ZoneInterleaver;
@@ -22,46 +52,25 @@ export class NodeRanking {
   readonly #depth: number;
   /** slots × depth: the candidates of each slot in base order. */
   readonly #base: Int16Array;
-  /** Reused for each result of `candidatePrefix`. */
-  readonly #prefixScratch: Int16Array;
+  /** The results of `candidatePrefix`, by their length. They share their memory. */
+  readonly #prefixes: readonly Int16Array[];
 
-  constructor(
-    { owners, prices }: Assignment,
-    { stride, nodes, costs }: CandidateLists,
-    depth: number,
-    interleaver: ZoneInterleaver,
-    scores: Scores,
-    keys: readonly ScoreKeys[],
-  ) {
+  /** `base`: the result of `baseOrders`. */
+  constructor(base: Int16Array, prices: Float64Array, { scores, keys }: CandidateLists, interleaver: ZoneInterleaver) {
     this.interleaver = interleaver;
     this.#scores = scores;
     this.#keys = keys;
     this.#prices = prices;
-    this.#depth = depth;
-    this.#base = new Int16Array(scores.slots * depth);
-    this.#prefixScratch = new Int16Array(depth);
-    const values = new Float64Array(depth);
-    for (let slot = 0; slot < scores.slots; slot++) {
-      const base = this.#base.subarray(slot * depth, (slot + 1) * depth);
-      for (let i = 0; i < depth; i++) {
-        const node = nodes[slot * stride + i]!;
-        const value = node === owners[slot] ? Number.NEGATIVE_INFINITY : costs[slot * stride + i]! + prices[node]!;
-        // insertion sort: the owner first, then by cost + price, then by index
-        let at = i;
-        for (; at > 0 && (values[at - 1]! > value || (values[at - 1] === value && base[at - 1]! > node)); at--) {
-          values[at] = values[at - 1]!;
-          base[at] = base[at - 1]!;
-        }
-        values[at] = value;
-        base[at] = node;
-      }
-    }
+    this.#depth = base.length / scores.slots;
+    this.#base = base;
+    const scratch = new Int16Array(this.#depth);
+    this.#prefixes = Array.from({ length: this.#depth + 1 }, (_, length) => scratch.subarray(0, length));
   }
 
   /** The beginning of the slot's order, as far as its candidates determine it. It is cheap, but the next call overwrites it. */
   candidatePrefix(slot: number): Int16Array {
-    const out = this.#prefixScratch;
-    return out.subarray(0, this.interleaver.interleave(this.#base, slot * this.#depth, this.#depth, out));
+    const out = this.#prefixes[this.#depth]!;
+    return this.#prefixes[this.interleaver.interleave(this.#base, slot * this.#depth, this.#depth, out)]!;
   }
 
   /** Longer and longer beginnings of the order, each slower to compute than the one before. The last is the whole order. */

@@ -3,6 +3,7 @@
  * rounds: raise the prices of nodes with too many slots, and lower those of nodes with too few.
  */
 import type { AssignmentProblem, LoadBounds } from './assignment.js';
+import { overSlots, type Steps } from './steps.js';
 
 const ROUNDS_MAX = 10;
 
@@ -33,14 +34,16 @@ export function cheapestEntry(
  * weights) slots, and each costs 1/(sum of weights) less there than at the next node, on average. So for each 1/(slots · weight)
  * that its price rises, the node loses about one slot.
  */
-export function tunedPrices(input: AssignmentProblem): Float64Array {
-  const { slots, nodes, bounds } = input;
+export function* tunedPrices(input: AssignmentProblem): Steps<Float64Array> {
+  const { slots, depth, nodes, bounds } = input;
   const nodeCount = bounds.low.length;
   const prices = new Float64Array(nodeCount);
   const loads = new Int32Array(nodeCount);
   for (let round = 0; round < ROUNDS_MAX; round++) {
     loads.fill(0);
-    for (let slot = 0; slot < slots; slot++) loads[nodes[cheapestEntry(input, prices, slot)]!]! += 1;
+    yield* overSlots(slots, depth, (from, to) => {
+      for (let slot = from; slot < to; slot++) loads[nodes[cheapestEntry(input, prices, slot)]!]! += 1;
+    });
     // few enough slots for the solver to move
     if (misplacedSlots(loads, bounds) <= 2 + nodeCount / 32) break;
     // smaller steps in each round, so that the prices converge

@@ -85,19 +85,24 @@ export class Scores {
   }
 
   /**
-   * Calls `visit` for every slot whose cost on the node is at most `ceilings[slot]`. This is the inner loop when a table is
+   * Calls `visit` for every slot in the range whose cost on the node is at most `ceilings[slot]`. This is the inner loop when a table is
    * built without a cache (slots × nodes), so it has an unrolled copy of `stratum`. The stratum alone rules out most slots, and
    * only the others need the hash for the fraction.
    */
-  eachBelow(keys: ScoreKeys, ceilings: Float64Array, visit: (slot: number, cost: number) => void): void {
-    const { slots } = this;
-    const mask = slots - 1;
+  eachBelow(
+    keys: ScoreKeys,
+    ceilings: Float64Array,
+    from: number,
+    to: number,
+    visit: (slot: number, cost: number) => void,
+  ): void {
+    const mask = this.slots - 1;
     const shift = this.#shift;
     const start = this.#start;
     const scale = COST_SCALE / keys.weight;
     const [x0, x1, x2, x3] = keys.xors as unknown as [number, number, number, number];
     const [m0, m1, m2, m3] = keys.factors as unknown as [number, number, number, number];
-    for (let slot = 0; slot < slots; slot++) {
+    for (let slot = from; slot < to; slot++) {
       let x = Math.imul(slot ^ x0, m0) & mask;
       x ^= x >>> shift;
       x = Math.imul(x ^ x1, m1) & mask;

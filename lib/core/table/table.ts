@@ -10,6 +10,7 @@ import type { NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { hash32, slotOf } from '../../wire/slot.js';
 import { type Layout, LayoutCache } from './layout.js';
+import { finish, overSlots, type Steps } from './steps.js';
 import type { TableMember, TableParameters } from './types.js';
 
 /** Increase it if a code change produces other tables for the same members. Nodes with different versions refuse each other. */
@@ -28,13 +29,24 @@ export function buildTable(
   members: readonly TableMember[],
   cache = new LayoutCache(),
 ): Table {
+  return finish(tableInSteps(parameters, members, cache));
+}
+
+/** Like `buildTable`. Other tables may be built with the same cache between its steps. */
+export function* tableInSteps(
+  parameters: TableParameters,
+  members: readonly TableMember[],
+  cache: LayoutCache,
+): Steps<Table> {
   checkParameters(parameters);
   const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   checkMembers(sorted);
   const description = describe(parameters, sorted);
   const liveDigits = sorted.map((member) => (member.live ? '1' : '0')).join('');
-  const layout = sorted.length === 0 ? undefined : cache.layout(parameters, sorted, description);
-  return new Table(parameters, sorted, digest64(`${description}|${liveDigits}`), layout);
+  const layout = sorted.length === 0 ? undefined : yield* cache.layout(parameters, sorted, description);
+  const table = new Table(parameters, sorted, digest64(`${description}|${liveDigits}`), layout);
+  if (layout !== undefined) yield* fillHolders(table, layout);
+  return table;
 }
 
 /** Everything that the layout depends on, as text. It includes the lengths of ids and zones, so that it is unambiguous. */
@@ -98,7 +110,6 @@ export class Table {
     this.#layout = layout;
     this.owners = new Int16Array(parameters.slots).fill(-1);
     this.holders = new Int16Array(parameters.slots * parameters.copies).fill(-1);
-    if (layout !== undefined) fillHolders(layout, members, parameters.copies, this.owners, this.holders);
   }
 
   slotOf(channel: string): Slot {
@@ -129,34 +140,31 @@ export class Table {
 }
 
 /** The second layer: picks the live nodes from each slot's order. */
-function fillHolders(
-  { ranking, firstNodes }: Layout,
-  members: readonly TableMember[],
-  copies: number,
-  owners: Int16Array,
-  holders: Int16Array,
-): void {
+function* fillHolders({ parameters, members, owners, holders }: Table, { ranking, firstNodes }: Layout): Steps<void> {
+  const { slots, copies } = parameters;
   const live = Uint8Array.from(members, (member) => (member.live ? 1 : 0));
   const liveCount = live.reduce((sum, bit) => sum + bit, 0);
   const holderCount = Math.min(copies, liveCount);
   if (holderCount === 0) return;
   const choice = new HolderChoice(live, ranking.interleaver.zones, holderCount);
-  for (let slot = 0; slot < owners.length; slot++) {
-    const start = slot * copies;
-    // Usually the first nodes of the order are all live. Then they are the holders, because the order alternates between zones.
-    let count = 0;
-    while (count < holderCount && live[firstNodes[start + count]!] === 1) {
-      holders[start + count] = firstNodes[start + count]!;
-      count++;
+  yield* overSlots(slots, copies, (from, to) => {
+    for (let slot = from; slot < to; slot++) {
+      const start = slot * copies;
+      // Usually the first nodes of the order are all live. Then they are the holders, because the order alternates between zones.
+      let count = 0;
+      while (count < holderCount && live[firstNodes[start + count]!] === 1) {
+        holders[start + count] = firstNodes[start + count]!;
+        count++;
+      }
+      if (count < holderCount) {
+        // the beginning of the order is cheap to compute, and nearly always long enough
+        if (!choice.choose(ranking.candidatePrefix(slot)))
+          for (const prefix of ranking.longerPrefixes(slot)) if (choice.choose(prefix)) break;
+        holders.set(choice.nodes, start);
+      }
+      owners[slot] = holders[start]!;
     }
-    if (count < holderCount) {
-      // the beginning of the order is cheap to compute, and nearly always long enough
-      if (!choice.choose(ranking.candidatePrefix(slot)))
-        for (const prefix of ranking.longerPrefixes(slot)) if (choice.choose(prefix)) break;
-      holders.set(choice.nodes, start);
-    }
-    owners[slot] = holders[start]!;
-  }
+  });
 }
 
 /** Picks the holders of one slot from its order: the first two live nodes, and further ones from different zones if possible. */
