@@ -146,6 +146,8 @@ export interface NodePorts {
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
   /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
+  /** Monotonic ms, which advance while the core works. Absent in a simulation, which must repeat exactly. */
+  readonly realNow?: () => number;
   /** The wall clock of this machine, in milliseconds since 1970. It may be wrong, and may jump. */
   wallNow(): number;
   onStateChange(state: NodeState): void;

@@ -93,8 +93,6 @@ export class Lifecycle {
     // a newcomer owns no slots yet, so it can leave at once
     if (isNewcomer) return this.#leave(now);
     this.#ports.announce('draining', now);
-    // clients have to move now, although the table has not changed
-    this.#moves.onTable();
   }
 
   nextWakeAt(): number {
@@ -154,6 +152,9 @@ export class Lifecycle {
       this.#enter('left');
       return this.#report('left', now);
     }
+    // it takes a moment to compute who gets its slots and clients
+    const isPlanned = !this.#placement.homeTable.members.some(({ id }) => id === this.#ports.self);
+    if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const isCopied = this.#handover.offerUnconfirmed(now).oldestMs < LIFECYCLE_TIMES.recentMs;
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;

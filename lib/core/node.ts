@@ -50,11 +50,10 @@ export class Core {
   #startedAt = 0;
   /** This node's view of the members has changed. */
   #viewChanged = true;
+  #planChanged = false;
   #ownershipChanged = false;
   #flushRequested = false;
   #isStopped = false;
-  /** The joining and leaving nodes for which the next tables were computed, as text to compare. */
-  #plannedChanges = '';
   /** The last iteration that this node and a peer had in common. */
   #sharedIteration = '';
   /** The stored members, as text to compare. */
@@ -73,6 +72,9 @@ export class Core {
     this.#parts = new Parts(options, ports, {
       viewChanged: () => {
         this.#viewChanged = true;
+      },
+      planChanged: () => {
+        this.#planChanged = true;
       },
       ownershipChanged: () => {
         this.#ownershipChanged = true;
@@ -202,6 +204,7 @@ export class Core {
     this.#ports.flushSessions();
     this.#parts.network.flush('all');
     this.slices.run(now);
+    if (this.#planChanged) this.#onPlanChange(now);
     if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
     this.#updateWakeAt(now);
   }
@@ -366,6 +369,7 @@ export class Core {
   #afterInput(now: number): void {
     if (this.#viewChanged) this.#onViewChange(now);
     if (this.membership.takeTableChange(now)) this.#adoptTable(now);
+    if (this.#planChanged) this.#onPlanChange(now);
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
     this.#requestFlush();
   }
@@ -396,11 +400,15 @@ export class Core {
 
   #onViewChange(now: number): void {
     this.#viewChanged = false;
-    const changing = this.membership.members().filter((m) => m.state === 'joining' || m.state === 'draining');
-    const changes = changing.map((m) => `${m.id}${m.state}`).join();
-    if (changes === this.#plannedChanges) return;
-    this.#plannedChanges = changes;
-    this.placement.planNext();
+    if (!this.membership.isTableOutdated) this.placement.planNext();
+    // publishes wait while some nodes have adopted a table and others have not, so one that is ready is adopted at once
+    else if (this.placement.hasPlanComeTrue) this.membership.hurryTable(now);
+    // the plan is kept until then, so that a node that has just joined goes on getting its copies
+    else this.placement.prepare();
+  }
+
+  #onPlanChange(now: number): void {
+    this.#planChanged = false;
     this.channels.setNextTable(this.placement.nextTable, now);
     this.#parts.sessionMoves.onTable();
     this.sessions.onTable(now);
@@ -415,7 +423,7 @@ export class Core {
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
     const machines = countMachines(table.members.map(({ id }) => this.membership.get(id)!));
     this.channels.setTable(table, live, now, machines);
-    this.channels.setNextTable(this.placement.nextTable, now);
+    this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
     for (const id of this.#live) if (!live.some((m) => m.id === id)) this.#inbox.onPeerGone(id, now);
     this.#live = members.map((m) => m.id);
@@ -423,6 +431,8 @@ export class Core {
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
     this.#ownershipChanged = true;
+    this.#parts.peerReaders.onTable();
+    this.#parts.feeds.onTable(now);
     this.#parts.publishRouter.onTable(now);
     this.#parts.sessionMoves.onTable();
     this.sessions.onTable(now);
@@ -441,8 +451,7 @@ export class Core {
 
   #onOwnershipChange(now: number): void {
     this.#ownershipChanged = false;
-    this.#parts.peerReaders.onTable();
-    this.#parts.feeds.onTable(now);
+    this.#parts.feeds.tick(now);
     this.#parts.presence.onTable(now);
   }
 

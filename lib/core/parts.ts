@@ -61,8 +61,6 @@ export interface CoreOptions {
   /** How many of `sessionsPerSecond` may be moved here from other nodes. The default is all. */
   readonly movesPerSecond?: number;
   readonly drainTimeoutMs: number;
-  /** The budget for long work in one turn: see slices.ts. */
-  readonly costPerTurn?: number | undefined;
   readonly scaling: ScalingOptions;
 }
 
@@ -70,6 +68,8 @@ export interface CoreOptions {
 export interface CoreCallbacks {
   /** A member has changed, as this node sees it. */
   viewChanged(): void;
+  /** The next table, or the one for homes, has changed. */
+  planChanged(): void;
   /** This node has gained or lost slots. */
   ownershipChanged(): void;
   stateChanged(state: NodeState): void;
@@ -118,7 +118,7 @@ export class Parts {
     const savedMembership = ports.savedMembership?.read() ?? null;
     // this node knows of no other, so it starts a cluster
     const isFirstNode = seeds.length === 0 && (savedMembership?.members.length ?? 0) === 0;
-    this.slices = new Slices(() => core.requestFlush(), options.costPerTurn);
+    this.slices = new Slices(() => core.requestFlush(), ports.realNow);
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = this.#createNetwork();
     this.load = new ClusterLoad(id, options.scaling, options.channels.copies);
@@ -129,7 +129,12 @@ export class Parts {
       // a new member gets no slots before this node has met it
       meetsAll: true,
     });
-    this.placement = new Placement(options.table, { members: () => this.membership.members() }, id);
+    this.placement = new Placement(options.table, {
+      self: id,
+      slices: this.slices,
+      members: () => this.membership.members(),
+      onPlanned: () => core.planChanged(),
+    });
     this.directory = new Directory(this.membership, this.placement, this.network);
     this.channels = this.#createChannels(isFirstNode);
     const { store, copies } = this.channels;
@@ -252,6 +257,7 @@ export class Parts {
   #feedPorts(): FeedPorts {
     return {
       self: this.#options.membership.id,
+      slices: this.slices,
       remoteReads: this.remoteReads,
       send: (to, message) => this.network.sendRouting(to, message),
       slotOf: (channel) => this.placement.slotOf(channel),

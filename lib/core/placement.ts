@@ -5,15 +5,12 @@
 
 import type { NodeId, Slot } from '../wire/ids.js';
 import type { Member } from './membership/types.js';
+import type { Slices } from './slices.js';
 import { LayoutCache } from './table/layout.js';
-import { buildTable, type Table } from './table/table.js';
+import { finish, type Steps } from './table/steps.js';
+import { buildTable, type Table, tableInSteps } from './table/table.js';
 import type { TableMember, TableParameters } from './table/types.js';
 import { weightLimit } from './table/weights.js';
-
-export interface MemberList {
-  /** All members in id order, also failed and left ones. */
-  members(): readonly Member[];
-}
 
 /** Joining members that a table counts as if they had joined, and members that it leaves out as if they had left. */
 interface Forecast {
@@ -25,37 +22,55 @@ const noMember = () => false;
 const isJoining = ({ state }: Member) => state === 'joining';
 const isDraining = ({ state }: Member) => state === 'draining';
 
+/** The current table, the next one, the one for homes, and that of `withSelf`. */
+const TABLES_KEPT = 4;
+/** In the unit of `Slices`. */
+const PLAN_AT_ONCE_COST = 100;
+
+export interface PlacementPorts {
+  readonly self: NodeId;
+  readonly slices: Pick<Slices, 'job'>;
+  /** All members in id order, also failed and left ones. */
+  members(): readonly Member[];
+  /** `nextTable` or `homeTable` has changed. It may be called in a slice. */
+  onPlanned(): void;
+}
+
 export class Placement {
   readonly #parameters: TableParameters;
-  readonly #memberList: MemberList;
-  readonly #self: NodeId;
+  readonly #ports: PlacementPorts;
   readonly #cache = new LayoutCache();
+  /** The tables that were built last, by their members as text. */
+  readonly #tables = new Map<string, Table>();
   #table: Table;
   #nextTable: Table | null = null;
-  #homeTable: Table;
-  /** The last result of `withSelf`, which a joining node calls at each step, and its members as text. */
-  #withSelf: { readonly members: string; readonly table: Table } | null = null;
+  /** Null if no node is draining. */
+  #homeTable: Table | null = null;
+  /** The members have changed since the work of `#plan` last began. */
+  #isPlanOutdated = false;
+  readonly #plan: (budget: number) => void;
+  readonly #prepare: (budget: number) => void;
 
-  constructor(parameters: TableParameters, memberList: MemberList, self: NodeId) {
+  constructor(parameters: TableParameters, ports: PlacementPorts) {
     this.#parameters = parameters;
-    this.#memberList = memberList;
-    this.#self = self;
+    this.#ports = ports;
     this.#table = buildTable(parameters, [], this.#cache);
-    this.#homeTable = this.#table;
+    this.#plan = ports.slices.job(() => this.#computePlan());
+    this.#prepare = ports.slices.job(() => this.#computeAhead());
   }
 
   get table(): Table {
     return this.#table;
   }
 
-  /** The table after joining nodes are alive and draining nodes have left; null if no node is joining or draining. */
+  /** The table after joining nodes are alive and draining nodes have left; null if no node is joining or draining. It lasts until that table is adopted. */
   get nextTable(): Table | null {
     return this.#nextTable;
   }
 
   /** Determines the home of each client. Like `table`, but without draining nodes, because clients must not be moved to those. */
   get homeTable(): Table {
-    return this.#homeTable;
+    return this.#homeTable ?? this.#table;
   }
 
   /** Whether `table` lists the node as live. */
@@ -67,39 +82,65 @@ export class Placement {
     return this.#table.slotOf(channel);
   }
 
-  /** Replaces `table` with the one for the current view of the members. */
-  adopt(): void {
-    this.#table = this.#build();
-    this.planNext();
+  /** Whether the members are now those of `nextTable`. */
+  get hasPlanComeTrue(): boolean {
+    return this.#tables.get(JSON.stringify(this.#tableMembers())) === this.#nextTable;
   }
 
-  /** Computes `nextTable` and `homeTable` from the current view. This is cheap if no node is joining or draining. */
+  /** Begins to compute in slices what `adopt` is about to need. */
+  prepare(): void {
+    this.#prepare(0);
+  }
+
+  /** Replaces `table` with the one for the current view of the members. Call `planNext` after it. */
+  adopt(): void {
+    this.#table = finish(this.#build());
+  }
+
+  /** Computes `nextTable` and `homeTable` from the current view: at once if that is cheap, as when no node is joining or draining. */
   planNext(): void {
-    const members = this.#memberList.members();
-    const hasDraining = members.some(isDraining);
-    this.#homeTable = hasDraining ? this.#build({ hasLeft: isDraining }) : this.#table;
-    if (members.some(isJoining)) this.#nextTable = this.#build({ hasJoined: isJoining, hasLeft: isDraining });
-    else this.#nextTable = hasDraining ? this.#homeTable : null;
+    this.#isPlanOutdated = true;
+    this.#plan(PLAN_AT_ONCE_COST);
   }
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */
   withSelf(): Table {
-    const forecast: Forecast = { hasJoined: (m) => m.id === this.#self };
-    const members = JSON.stringify(this.#tableMembers(forecast));
-    if (this.#withSelf?.members !== members) this.#withSelf = { members, table: this.#build(forecast) };
-    return this.#withSelf.table;
+    return finish(this.#build({ hasJoined: (m) => m.id === this.#ports.self }));
   }
 
-  #build(forecast?: Forecast): Table {
+  *#computeAhead(): Steps<void> {
+    yield* this.#build();
+  }
+
+  *#computePlan(): Steps<void> {
+    while (this.#isPlanOutdated) {
+      this.#isPlanOutdated = false;
+      const members = this.#ports.members();
+      const hasJoining = members.some(isJoining);
+      const home = members.some(isDraining) ? yield* this.#build({ hasLeft: isDraining }) : null;
+      const next = hasJoining ? yield* this.#build({ hasJoined: isJoining, hasLeft: isDraining }) : home;
+      if (home === this.#homeTable && next === this.#nextTable) continue;
+      [this.#homeTable, this.#nextTable] = [home, next];
+      this.#ports.onPlanned();
+    }
+  }
+
+  *#build(forecast?: Forecast): Steps<Table> {
     const members = this.#tableMembers(forecast);
+    const key = JSON.stringify(members);
+    const known = this.#tables.get(key);
+    if (known !== undefined) return known;
     const limit = weightLimit(members.map(({ weight }) => weight));
     const limited = members.map((member) => (member.weight > limit ? { ...member, weight: limit } : member));
-    return buildTable(this.#parameters, limited, this.#cache);
+    const table = yield* tableInSteps(this.#parameters, limited, this.#cache);
+    this.#tables.set(key, table);
+    if (this.#tables.size > TABLES_KEPT) this.#tables.delete(this.#tables.keys().next().value!);
+    return table;
   }
 
   #tableMembers({ hasJoined = noMember, hasLeft = noMember }: Forecast = {}): TableMember[] {
     const members: TableMember[] = [];
-    for (const member of this.#memberList.members()) {
+    for (const member of this.#ports.members()) {
       const { state, record, met } = member;
       if (state === 'left' || state === 'forgotten') continue;
       // a joiner owns nothing. If it is suspect or failed, only its own record still says that it is joining

@@ -1,6 +1,7 @@
 /**
  * Runs long work in slices, so that no turn of the event loop grows with the size of a room, a channel or the history.
- * The budget counts work instead of time, so a simulated run repeats exactly, and tests can assert it.
+ * The budget counts work instead of time, so a simulated run repeats exactly, and tests can assert it. A real node also ends a slice
+ * by the clock, because code that is not compiled yet, or has to wait for a core, takes many times as long.
  */
 import { Deque } from './memory/deque.js';
 
@@ -12,19 +13,21 @@ export type Work = Iterator<number, void>;
 
 /** A turn spends this much on long work, plus the rest of its last step. */
 export const COST_PER_TURN = 2_000;
+/** With a clock, a slice also ends after this time. */
+export const SLICE_MS = 1;
 /** Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. */
-const SHARE_OF_TURN = 1 / 4;
+const COST_PER_SHARE = COST_PER_TURN / 4;
 
 export class Slices {
   readonly #queue = new Deque<Work>();
   readonly #requestFlush: () => void;
-  readonly #costPerTurn: number;
+  readonly #realNow: () => number;
   #now = 0;
   #isStopped = false;
 
-  constructor(requestFlush: () => void, costPerTurn = COST_PER_TURN) {
+  constructor(requestFlush: () => void, realNow = (): number => 0) {
     this.#requestFlush = requestFlush;
-    this.#costPerTurn = costPerTurn;
+    this.#realNow = realNow;
   }
 
   /** The time of the slice that is running. */
@@ -44,7 +47,7 @@ export class Slices {
   }
 
   /** Does the first steps at once, so that work which is usually short has usually ended when this returns. */
-  start(work: Work, budget = this.#costPerTurn * SHARE_OF_TURN): void {
+  start(work: Work, budget = COST_PER_SHARE): void {
     if (!advance(work, budget).isDone) this.add(work);
   }
 
@@ -71,8 +74,12 @@ export class Slices {
   /** Runs one slice. Call it once per turn, after the messages of that turn have been sent. */
   run(now: number): void {
     this.#now = now;
-    for (let left = this.#costPerTurn; left > 0 && this.hasWork; )
-      left -= this.#runFirst(Math.min(left, this.#costPerTurn * SHARE_OF_TURN));
+    if (!this.hasWork) return;
+    const endsAt = this.#realNow() + SLICE_MS;
+    const hasTime = (): boolean => this.#realNow() < endsAt;
+    let left = COST_PER_TURN;
+    do left -= this.#runFirst(Math.min(left, COST_PER_SHARE), hasTime);
+    while (left > 0 && this.hasWork && hasTime());
     if (this.hasWork) this.#requestFlush();
   }
 
@@ -83,20 +90,25 @@ export class Slices {
   }
 
   /** Returns the cost. */
-  #runFirst(budget: number): number {
+  #runFirst(budget: number, hasTime?: () => boolean): number {
     const work = this.#queue.shift()!;
-    const { cost, isDone } = advance(work, budget);
+    const { cost, isDone } = advance(work, budget, hasTime);
     if (!isDone) this.#queue.push(work);
     return cost;
   }
 }
 
-function advance(work: Work, budget: number): { readonly cost: number; readonly isDone: boolean } {
+function advance(
+  work: Work,
+  budget: number,
+  hasTime?: () => boolean,
+): { readonly cost: number; readonly isDone: boolean } {
   let cost = 0;
   while (cost < budget) {
     const step = work.next();
     if (step.done === true) return { cost: cost + 1, isDone: true };
     cost += step.value;
+    if (hasTime?.() === false) break;
   }
   return { cost, isDone: false };
 }

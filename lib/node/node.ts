@@ -283,6 +283,7 @@ export class Node extends AppCalls {
       sign: (bytes) => this.#identity.sign(bytes),
       verify: verifySignature,
       nodeIdOf: idOfKey,
+      realNow: () => performance.now(),
       wallNow: Date.now,
       onStateChange: (state) => {
         this.#log('node', state);

@@ -130,6 +130,8 @@ test('both sides of a split keep their values, and the later one of a key wins',
     [b, 'b'],
   ] as const) {
     for (const key of ['both', side, 'x', 'y']) t.is(codeOf(cluster.set(key, side, {}, node)), 'ok');
+    // a node alone answers without any time passing
+    cluster.run(10);
   }
   cluster.set('removed', null, {}, a);
   cluster.run(70_000);

@@ -7,6 +7,7 @@ import type { FeedPorts } from '../../lib/core/feed/ports.js';
 import { FeedReader } from '../../lib/core/feed/reader.js';
 import type { ReadResult } from '../../lib/core/history/local-reads.js';
 import { RemoteReads } from '../../lib/core/history/remote-reads.js';
+import { Slices } from '../../lib/core/slices.js';
 import type { Entry, Gap } from '../../lib/core/types.js';
 import { positionAfter } from '../../lib/wire/entry.js';
 import { newEntry } from '../../lib/wire/entry-bytes.js';
@@ -60,12 +61,14 @@ class FeedHarness {
   gap: Gap | null = null;
   readonly sent: { to: NodeId; message: RoutingMessage }[] = [];
   readonly reads = new RemoteReads((to, message) => void this.sent.push({ to, message }));
+  readonly slices = new Slices(() => undefined);
   readonly feeds: Feeds;
   readonly peers: PeerReaders;
 
   constructor() {
     const ports: FeedPorts = {
       self: ME,
+      slices: this.slices,
       remoteReads: this.reads,
       send: (to, message) => void this.sent.push({ to, message }),
       slotOf: () => 0,
@@ -192,11 +195,45 @@ test('when the owner changes, live readers continue from their position', (t) =>
   harness.commit(entry(A, 1));
   harness.owner = OWNER;
   harness.feeds.onTable(0);
+  harness.feeds.tick(0);
   t.is(harness.lastSent('interest').after, '1~AAAAAAAA.1');
   harness.stored.push(entry(B, 1, '~AAAAAAAA.1'));
   harness.owner = ME;
   harness.feeds.onTable(0);
+  harness.feeds.tick(0);
   t.deepEqual(reader.got.slice(1), ['A1 at 1~AAAAAAAA.1', 'B1 at 1~BBBBBBBB.1~AAAAAAAA.1']);
+});
+
+test('many feeds look for their new owner in slices', (t) => {
+  const harness = new FeedHarness();
+  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+  harness.owner = OWNER;
+  harness.feeds.onTable(0);
+  harness.feeds.tick(0);
+  const perTurn = [harness.sent.splice(0).length];
+  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
+    harness.slices.run(0);
+    perTurn.push(harness.sent.splice(0).length);
+  }
+  t.is(
+    perTurn.reduce((sum, count) => sum + count),
+    5_000,
+  );
+  t.true(Math.max(...perTurn) <= 250, String(perTurn));
+});
+
+test('a reader misses nothing if its channel moves away and back before its feed was opened again', (t) => {
+  const harness = new FeedHarness();
+  const reader = new TestReader('c', 'now');
+  harness.feeds.attach(reader, 0);
+  harness.owner = OWNER;
+  harness.feeds.onTable(0);
+  harness.stored.push(entry(B, 1));
+  harness.owner = ME;
+  harness.feeds.onTable(0);
+  harness.commit(entry(B, 2));
+  harness.feeds.tick(0);
+  t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
 });
 
 test('a node refuses to stream a channel that it does not own', (t) => {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { COST_PER_TURN, Slices, type Work } from '../../lib/core/slices.js';
+import { COST_PER_TURN, SLICE_MS, Slices, type Work } from '../../lib/core/slices.js';
 
 function* steps(count: number, cost: number, onStep: () => void): Generator<number, void> {
   for (let i = 0; i < count; i++) {
@@ -17,6 +17,28 @@ test('a turn does the same amount of work, however much is waiting', (t) => {
     t.is(done, COST_PER_TURN / 10);
     while (slices.hasWork) slices.run(0);
     t.is(done, 3 * count);
+  }
+});
+
+test('with a clock, a slice ends when its time is over, but always makes a step', (t) => {
+  for (const [stepMs, stepsPerTurn] of [
+    [SLICE_MS / 4, 4],
+    [10 * SLICE_MS, 1],
+    [0, COST_PER_TURN],
+  ] as const) {
+    let [ms, done] = [0, 0];
+    const slices = new Slices(
+      () => undefined,
+      () => ms,
+    );
+    slices.add(
+      steps(1e6, 1, () => {
+        ms += stepMs;
+        done++;
+      }),
+    );
+    slices.run(0);
+    t.is(done, stepsPerTurn);
   }
 });
 

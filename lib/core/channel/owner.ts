@@ -83,10 +83,9 @@ export class Owner {
     for (const request of queue) this.append(request, now);
   }
 
-  /** One of these slots for which publishes wait. */
-  findQueued(slots: ReadonlySet<Slot>): Slot | undefined {
-    for (const slot of this.#queues.keys()) if (slots.has(slot)) return slot;
-    return undefined;
+  /** The slots for which publishes wait. */
+  get queuedSlots(): Iterable<Slot> {
+    return this.#queues.keys();
   }
 
   expireQueued(): void {

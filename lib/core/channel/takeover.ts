@@ -30,6 +30,12 @@ interface Awaited extends HeldLog {
 /** Costs (../slices.ts) of beginning to serve a slot, and each of its channels. */
 const SLOT_COST = 5;
 const CHANNEL_COST = 3;
+/**
+ * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about the slots for which
+ * publishes wait, and this share of all slots. If its answers take longer than `STEP_MS`, the next round begins without them.
+ */
+const SLOTS_PER_STEP = { share: 1 / 64, min: 16 } as const;
+const STEP_MS = 20;
 
 export class Takeover {
   readonly #store: ChannelStore;
@@ -38,8 +44,9 @@ export class Takeover {
   readonly #owner: Owner;
   readonly #ports: ChannelsPorts;
   readonly #rounds = new Map<number, Round>();
-  /** Slots that were gained a moment ago. The peers are asked only at `#askAt`, because the table may soon change back. */
-  #gained: Slot[] = [];
+  /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`, or when the last one ends. */
+  readonly #gained = new Set<Slot>();
+  #lastStep: Round | null = null;
   #askAt = Number.POSITIVE_INFINITY;
   /** Slots whose round has ended, and that are about to be served. */
   readonly #ready = new Set<Slot>();
@@ -72,16 +79,17 @@ export class Takeover {
     for (const round of [...this.#rounds.values()]) if (now >= round.deadline) this.#endRound(round, now);
   }
 
-  /** `wasPlanned`: a node has finished joining or leaving, so the table will not change back. */
+  /** `wasPlanned`: a node has finished joining or leaving. If not, the table may soon change back, so the peers are asked a moment later. */
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
-    for (const slot of slots) this.#gained.push(slot);
+    for (const slot of slots) this.#gained.add(slot);
     if (wasPlanned || this.#copies.livePeers().length === 0) this.#askForGained(now);
     else this.#askAt = Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
   }
 
   lose(slots: readonly Slot[], now: number): void {
     for (const number of slots) {
+      this.#gained.delete(number);
       this.#ready.delete(number);
       const slot = this.#store.findSlot(number);
       if (slot !== undefined) this.#delivery.onSlotLost(slot);
@@ -92,10 +100,18 @@ export class Takeover {
   }
 
   #askForGained(now: number): void {
-    const slots = this.#gained.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
-    this.#gained = [];
-    this.#askAt = Number.POSITIVE_INFINITY;
-    if (slots.length > 0) this.#askAll(slots, now);
+    const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
+    const step = Math.max(SLOTS_PER_STEP.min, SLOTS_PER_STEP.share * this.#copies.table!.owners.length);
+    const slotsMax = this.#copies.livePeers().length === 0 ? Number.POSITIVE_INFINITY : slots.length + step;
+    for (const slot of this.#gained) {
+      if (slots.length >= slotsMax) break;
+      this.#gained.delete(slot);
+      slots.push(slot);
+    }
+    const hasMore = this.#gained.size > 0;
+    this.#askAt = hasMore ? now + STEP_MS : Number.POSITIVE_INFINITY;
+    const round = slots.length > 0 ? this.#askAll(slots, now) : null;
+    this.#lastStep = hasMore ? round : null;
   }
 
   /**
@@ -109,13 +125,14 @@ export class Takeover {
     this.#askAll(slots, now);
   }
 
-  #askAll(slots: readonly Slot[], now: number): void {
+  #askAll(slots: readonly Slot[], now: number): Round {
     const waitingFor = new Set(this.#copies.livePeers());
     const deadline = now + this.#store.options.takeoverTimeoutMs;
     const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, deadline };
     this.#rounds.set(round.request, round);
     for (const peer of waitingFor) if (peer.isUp) this.#askPeer(round, peer);
     if (waitingFor.size === 0) this.#endRound(round, now);
+    return round;
   }
 
   #askPeer({ request, slots }: Round, peer: Peer): void {
@@ -182,13 +199,19 @@ export class Takeover {
     for (const number of slots) this.#ready.add(number);
     this.#readyAt = now;
     this.#serveReady(COST_PER_TURN);
+    if (round === this.#lastStep) this.#askForGained(now);
   }
 
   /** Slots for which publishes wait come first. */
   *#serveAll(): Generator<number, void> {
     for (const next of this.#ready) {
-      while (this.#ready.has(next)) yield this.#serve(this.#owner.findQueued(this.#ready) ?? next);
+      while (this.#ready.has(next)) yield this.#serve(this.#findAwaitedReady() ?? next);
     }
+  }
+
+  #findAwaitedReady(): Slot | undefined {
+    for (const slot of this.#owner.queuedSlots) if (this.#ready.has(slot)) return slot;
+    return undefined;
   }
 
   /** Returns the cost. */

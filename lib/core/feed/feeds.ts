@@ -36,6 +36,11 @@ export const FEED_TIMES = {
   startWaitMs: 1_500,
 } as const;
 
+/** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
+const WAITING_COST = 0.2;
+const READER_COST = 10;
+const REVISIT_AT_ONCE_COST = 500;
+
 type FeedMessage = Extract<
   RoutingMessage,
   { type: 'feed-start' | 'feed-entries' | 'feed-gap' | 'feed-position' | 'feed-end' }
@@ -52,9 +57,12 @@ export class Feeds {
   readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
   #lastIdSeed = 0;
   #lastStreamId = 0;
+  #tickedAt = 0;
+  readonly #revisitAll: (budget: number) => void;
 
   constructor(ports: FeedPorts) {
     this.#ports = ports;
+    this.#revisitAll = ports.slices.job(() => this.#revisitInSteps());
   }
 
   get size(): number {
@@ -145,9 +153,9 @@ export class Feeds {
 
   // changes of the table and of peers
 
-  /** The table, or the slots served here, have changed, so every feed looks for its source again. */
+  /** Feeds whose channel has another owner now give up their source at once. They find the new one from the next `tick` on. */
   onTable(now: number): void {
-    for (const feed of this.#feeds.values()) this.#reopenIfMoved(feed, now);
+    for (const feed of this.#feeds.values()) if (this.#hasMoved(feed)) this.#retryLater(feed, now, 0);
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
@@ -208,21 +216,33 @@ export class Feeds {
     return this.#toRevisit.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
   }
 
+  /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
+    this.#tickedAt = now;
+    if (this.#toRevisit.size > 0) this.#revisitAll(REVISIT_AT_ONCE_COST);
+  }
+
+  *#revisitInSteps(): Generator<number, void> {
     for (const feed of [...this.#toRevisit]) {
-      this.#toRevisit.delete(feed);
-      if (feed.isEmpty || this.#feeds.get(feed.channel) !== feed) continue;
-      const { upstream } = feed;
-      if (upstream.kind === 'none') {
-        if (now >= upstream.retryAt) this.#open(feed, now);
-        else this.#toRevisit.add(feed);
-      } else if (upstream.kind === 'requested') {
-        if (now >= upstream.requestedAt + FEED_TIMES.answerMs) this.#retryLater(feed, now, upstream.backoffMs);
-        else this.#toRevisit.add(feed);
-      } else if (feed.laggingReaders.size > 0) {
-        this.#catchUpAll(feed, now);
-      }
+      if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) continue;
+      yield this.#revisit(feed, Math.max(this.#tickedAt, this.#ports.slices.now));
     }
+  }
+
+  /** Returns the cost. */
+  #revisit(feed: Feed, now: number): number {
+    const { upstream } = feed;
+    const readers = feed.laggingReaders.size;
+    if (feed.isEstablished) this.#catchUpAll(feed, now);
+    else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
+      this.#open(feed, now);
+    else if (upstream.kind === 'requested' && now >= upstream.requestedAt + FEED_TIMES.answerMs)
+      this.#retryLater(feed, now, upstream.backoffMs);
+    else {
+      this.#toRevisit.add(feed);
+      return WAITING_COST;
+    }
+    return READER_COST * (1 + readers);
   }
 
   #deliver(feed: Feed, entry: Entry): void {
@@ -243,16 +263,9 @@ export class Feeds {
 
   // finding the source
 
-  #reopenIfMoved(feed: Feed, now: number): void {
-    const { upstream } = feed;
-    const isServedHere = this.#ports.serves(feed.slot);
-    if (isServedHere && upstream.kind === 'local') return;
-    const owner = this.#ports.ownerOf(feed.slot);
-    if (!isServedHere && (upstream.kind === 'remote' || upstream.kind === 'requested') && upstream.node === owner)
-      return;
-    if (upstream.kind === 'remote' || upstream.kind === 'requested') this.#cancelUpstream(feed);
-    feed.interruptedAt = now;
-    this.#open(feed, now);
+  #hasMoved({ upstream, slot }: Feed): boolean {
+    if (upstream.kind === 'local') return !this.#ports.serves(slot);
+    return upstream.kind === 'none' || upstream.node !== this.#ports.ownerOf(slot);
   }
 
   #open(feed: Feed, now: number): void {

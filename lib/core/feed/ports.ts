@@ -4,8 +4,10 @@ import type { Position } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import type { RemoteReads } from '../history/remote-reads.js';
+import type { Slices } from '../slices.js';
 
 export interface FeedPorts {
+  readonly slices: Pick<Slices, 'job' | 'now'>;
   readonly self: NodeId;
   readonly remoteReads: RemoteReads;
   send(to: NodeId, message: RoutingMessage): void;

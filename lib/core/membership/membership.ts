@@ -170,6 +170,16 @@ export class Membership {
     return this.#view.provisioned();
   }
 
+  /** Whether the members for the table have changed since it was last rebuilt. */
+  get isTableOutdated(): boolean {
+    return this.#tableSchedule.dueAt !== Number.POSITIVE_INFINITY;
+  }
+
+  /** Makes the next table due without waiting for further changes. */
+  hurryTable(now: number): void {
+    this.#tableSchedule.onChange(now, true);
+  }
+
   /** Whether the table must be rebuilt now. Returns true only once per change. */
   takeTableChange(now: number): boolean {
     if (now < this.#tableSchedule.dueAt) return false;

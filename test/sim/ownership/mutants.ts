@@ -120,8 +120,8 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'a leaving node gives up its slots at once',
     file: 'placement',
-    find: 'this.#table = this.#build();',
-    replace: 'this.#table = this.#build({ hasLeft: isDraining });',
+    find: 'this.#table = finish(this.#build());',
+    replace: 'this.#table = finish(this.#build({ hasLeft: isDraining }));',
     rule: 'a leaving node owns its slots',
     scenarios: 'churn',
     runsMax: 40,

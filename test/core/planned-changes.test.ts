@@ -1,0 +1,69 @@
+/** A join or a leave with the default number of slots: no step of it takes long, and publishes hardly wait. */
+import test from 'ava';
+import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
+import { Placement } from '../../lib/core/placement.js';
+import { Slices } from '../../lib/core/slices.js';
+import { decodeFrame } from '../../lib/wire/peer-frame.js';
+import { decodeReplication, encodeReplication } from '../../lib/wire/replication.js';
+import { TestCluster } from './cluster.js';
+
+const SLOTS = 16_384;
+const [ASK] = encodeReplication({ type: 'ask', request: 1, slots: [], held: [] });
+
+test('the next table is computed in slices, and adopting it computes nothing', (t) => {
+  const memberOf = (id: string, state: string) => ({ id, state, met: true, record: { state, weight: 1, zone: '' } });
+  const members = ['a', 'b', 'c'].map((id) => memberOf(id, 'alive'));
+  const slices = new Slices(() => undefined);
+  let plans = 0;
+  const ports = { self: 'a' as never, slices, members: () => members as never, onPlanned: () => void plans++ };
+  const placement = new Placement({ slots: SLOTS, copies: 3, loadTolerance: 0 }, ports);
+  placement.adopt();
+  members.push(memberOf('d', 'joining'));
+  placement.planNext();
+  let turns = 0;
+  for (; plans === 0 && turns < 1_000; turns++) slices.run(0);
+  t.true(turns > 10 && plans === 1, `${turns} turns`);
+  const next = placement.nextTable;
+  t.false(placement.hasPlanComeTrue);
+  members[3] = memberOf('d', 'alive');
+  t.true(placement.hasPlanComeTrue);
+  placement.adopt();
+  t.is(placement.table, next!);
+});
+
+const CHANGES: Record<string, (cluster: TestCluster) => () => boolean> = {
+  joins(cluster) {
+    const node = cluster.start({ seeds: [0], slots: SLOTS });
+    return () => node.core.state === 'serving';
+  },
+  leaves(cluster) {
+    const { core } = cluster.nodes[2]!;
+    core.drain(cluster.now);
+    return () => core.state === 'left';
+  },
+};
+
+for (const [name, change] of Object.entries(CHANGES)) {
+  test(`while a node ${name}, nodes ask about few slots at a time, and publishes wait for a few round trips`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(3, { slots: SLOTS });
+    cluster.run(1_000);
+    let askedMax = 0;
+    cluster.onOutput = (_, frame) => {
+      const asks = frame === null ? [] : decodeFrame(frame).messages.filter(([type]) => type === ASK);
+      for (const ask of asks.map(decodeReplication))
+        if (ask.type === 'ask') askedMax = Math.max(askedMax, ask.slots.length);
+    };
+    const isOver = change(cluster);
+    let waitedMaxMs = 0;
+    for (let i = 0, after = 0; after < 100 && i < 5_000; i++, after += isOver() ? 1 : 0) {
+      const sentAt = cluster.now;
+      const sent = Array.from({ length: 8 }, (_, k) => cluster.publish(cluster.nodes[k % 2]!, `c${i}-${k}`, i));
+      cluster.runUntil(() => sent.every(({ result }) => result?.ok), 2_000);
+      waitedMaxMs = Math.max(waitedMaxMs, cluster.now - sentAt);
+    }
+    t.true(isOver());
+    t.true(askedMax > 0 && askedMax <= SLOTS / 16, `${askedMax} slots`);
+    t.true(waitedMaxMs < CHANNELS_DEFAULTS.takeoverDelayMs, `${waitedMaxMs} ms`);
+  });
+}
