@@ -142,6 +142,8 @@ export interface NodePorts {
   flushSessions(): void;
   /** Since the last call: share of a processor core used, and bytes sent per second. Absent if nothing is measured. */
   usage?(): { readonly cpu: number; readonly traffic: number };
+  /** Since the last call: the share of the time in which the event loop was not idle. Absent if that is not measured. */
+  readonly busyShare?: () => number;
   sign(bytes: Uint8Array): Uint8Array;
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
   /** The node id that belongs to a public key. */

@@ -369,6 +369,7 @@ export class Parts {
       {
         random: this.#ports.random,
         send: (to, message) => this.network.sendRouting(to, message),
+        busyShare: this.#ports.busyShare,
         homeOf: (channel) => this.directory.homeOf(channel),
         balance: this.balance,
         slices: this.slices,

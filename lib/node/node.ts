@@ -280,6 +280,7 @@ export class Node extends AppCalls {
       flushSoon: () => this.#scheduler.requestFlush(),
       flushSessions: () => this.#writes.flush(),
       usage: () => this.#usage.read(),
+      busyShare: () => this.#usage.busyShare(),
       sign: (bytes) => this.#identity.sign(bytes),
       verify: verifySignature,
       nodeIdOf: idOfKey,

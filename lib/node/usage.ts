@@ -1,5 +1,6 @@
-/** How much processor time and network traffic this process uses, to compute how many nodes the cluster needs. */
+/** How much processor time and network traffic this process uses, to compute how many nodes the cluster needs and how fast clients may move. */
 import { readFileSync } from 'node:fs';
+import { performance } from 'node:perf_hooks';
 import type { Stats } from './stats.js';
 
 export class Usage {
@@ -8,6 +9,7 @@ export class Usage {
   #readAt = performance.now();
   #cpuUsage = process.cpuUsage();
   #bytesSent = 0;
+  #loop = performance.eventLoopUtilization();
 
   constructor(stats: Pick<Stats, 'bytesOut' | 'frameBytesOut'>) {
     this.#stats = stats;
@@ -28,6 +30,13 @@ export class Usage {
     this.#cpuUsage = cpu;
     this.#bytesSent = bytesSent;
     return usage;
+  }
+
+  /** The share of the time since the last call in which the event loop worked, or waited for a processor. */
+  busyShare(): number {
+    const before = this.#loop;
+    this.#loop = performance.eventLoopUtilization();
+    return performance.eventLoopUtilization(this.#loop, before).utilization;
   }
 }
 

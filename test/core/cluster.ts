@@ -79,6 +79,8 @@ export class TestCluster {
   onOutput: ((from: TestNode, frame: Uint8Array | null) => void) | undefined;
   /** Called for each write to a node's journal. If absent, nodes have no journal. */
   onWriting: ((index: number, record: Uint8Array) => void) | undefined;
+  /** What nodes that are started from now on measure as the busy share of their event loop. */
+  busyShare: (() => number) | undefined;
   #events: Event[] = [];
 
   constructor(seed = 1) {
@@ -287,6 +289,7 @@ export class TestCluster {
     };
     return {
       random: this.#random,
+      ...(this.busyShare && { busyShare: this.busyShare }),
       ...(this.onWriting === undefined
         ? {}
         : { journal: { append: (record) => this.onWriting?.(index, record), begin: () => {}, complete: () => {} } }),

@@ -32,7 +32,9 @@ class Reader {
     this.session.onMessage({ type: 'subscribe', channel: this.channel, after: this.#after }, this.cluster.now);
   }
 
-  follow(): void {
+  /** `travel` calls its argument when the reader arrives at the other node. */
+  follow(travel: (arrive: () => void) => void): void {
+    if (this.session.state === 'closed' && this.sink.closed === undefined) return;
     const [redirect] = this.sink.ofType('redirect');
     const url = redirect?.url ?? (this.isStubborn ? undefined : this.sink.ofType('move')[0]?.url);
     if (url === undefined) return;
@@ -43,13 +45,16 @@ class Reader {
       this.sink.entries.at(-1)?.position ?? (this.#after === 'now' ? started?.position : null) ?? this.#after;
     this.#earlier.push(...this.sink.entries);
     this.session.onClosed(this.cluster.now);
-    this.connect(this.cluster.nodes.find((node) => node.url === url)!);
+    travel(() => this.connect(this.cluster.nodes.find((node) => node.url === url)!));
   }
 }
 
 class Venue {
   readonly cluster = new TestCluster();
   readonly readers: Reader[] = [];
+  /** How many readers arrive at another node in one step. The others wait, and no node counts them. */
+  arrivalsMax = Number.POSITIVE_INFINITY;
+  readonly #travelling: (() => void)[] = [];
   #published = 0;
 
   constructor(nodes: number, options: Parameters<TestCluster['start']>[0] = {}) {
@@ -100,7 +105,8 @@ class Venue {
 
   #step(ms: number, readers: readonly Reader[]): void {
     this.cluster.run(ms);
-    for (const reader of readers) reader.follow();
+    for (const reader of readers) reader.follow((arrive) => this.#travelling.push(arrive));
+    for (const arrive of this.#travelling.splice(0, this.arrivalsMax)) arrive();
   }
 }
 
@@ -116,6 +122,19 @@ test('a crowd spreads over three nodes, and a fourth takes its quarter with no m
   venue.play(10);
   venue.assertShares(t, [300, 300, 300, 300]);
   t.true(venue.readers.reduce((sum, { moves }) => sum + moves, 0) <= 330);
+  venue.assertNothingLostOrRepeated(t);
+});
+
+test('no more readers move if the new node is slow to accept them', (t) => {
+  const venue = new Venue(3);
+  venue.admit(1_200, 'hall');
+  venue.play(3);
+  venue.arrivalsMax = 20;
+  venue.cluster.start({ seeds: [0] });
+  venue.play(12);
+  venue.assertShares(t, [300, 300, 300, 300]);
+  const moves = venue.readers.reduce((sum, { moves }) => sum + moves, 0);
+  t.true(moves <= 330, `${moves} moves`);
   venue.assertNothingLostOrRepeated(t);
 });
 

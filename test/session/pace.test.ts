@@ -59,6 +59,50 @@ test('after a join only the sessions whose home is the new node are moved, at th
   t.true(moved().every((s) => s.sink.ofType('move')[0]!.url === newNode.url));
 });
 
+test('a node that is too busy grants a quarter of its rate of moves, and all of it again once it has time', (t) => {
+  const cluster = new TestCluster();
+  const old = cluster.start({ sessionsPerSecond: 100_000 });
+  const sinks = Array.from({ length: 4_000 }, (_, i) => cluster.connect(old, `u${i}`).sink);
+  const moved = () => sinks.filter((sink) => sink.ofType('move').length > 0).length;
+  const movedInASecond = () => {
+    const before = moved();
+    cluster.run(1_000);
+    return moved() - before;
+  };
+  let busy = 1;
+  cluster.busyShare = () => busy;
+  cluster.start({ seeds: [0], sessionsPerSecond: 400 });
+  cluster.runUntil(() => cluster.agreed(2), 10_000);
+  cluster.run(1_000);
+  // four rounds, each with nine tenths of its part of the rate
+  t.is(movedInASecond(), 4 * 22);
+  busy = 0.5;
+  cluster.run(1_000);
+  t.is(movedInASecond(), 4 * 90);
+});
+
+test('when a node joins, only clients whose other nodes have changed get new URLs, once', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(7, { slots: 256 });
+  const users = Array.from({ length: 100 }, (_, i) => `u${i}`);
+  const homeOf = (user: string) => cluster.nodes.find((n) => n.core.homeOf(`@${user}`).self)!;
+  const clients = users.map((user) => ({ user, ...cluster.connect(homeOf(user), user) }));
+  cluster.run(1_000);
+  const added = cluster.start({ seeds: [0], slots: 256 });
+  cluster.runUntil(() => cluster.agreed(8), 10_000);
+  cluster.run(1_000);
+  const staying = clients.filter(({ sink }) => sink.ofType('move').length === 0);
+  for (const { user, sink } of staying) {
+    const wanted = added.core.locate(`@${user}`).copies.map(({ url }) => url);
+    const isSame = String(sink.ofType('connected')[0]!.next) === String(wanted);
+    t.deepEqual(
+      sink.ofType('next').map(({ next }) => next),
+      isSame ? [] : [wanted],
+    );
+  }
+  t.deepEqual(new Set(staying.map(({ sink }) => sink.ofType('next').length)), new Set([0, 1]));
+});
+
 test('a client that ignores every `move` is still served by its old node', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(2, { slots: 64 });

@@ -5,6 +5,7 @@
  */
 import type { NodeId } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import type { NodePorts } from '../api.js';
 import type { Home } from '../directory.js';
 import type { Random } from '../random.js';
 import type { Slices } from '../slices.js';
@@ -23,15 +24,25 @@ export const MOVE_TIMES = {
   sharedAddressDeadlineMs: 3_000,
   /** After this many attempts a session is served where it is, until its home changes. */
   attemptsMax: 3,
-  /** Readers of a crowd move once their node has been above its share for this long without growing, so that a wave of arrivals moves none. */
+  /**
+   * Readers of a crowd move once their node has been above its share for this long while the cluster has not grown. So a wave of
+   * arrivals moves none, and neither do readers that have left for another node and are not counted there yet.
+   */
   unevenMs: 1_000,
 } as const;
 
 /** What it costs to find the home of one session, in the unit of `Slices`. */
 const SCAN_COST = 2;
 
+/**
+ * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So after a round in
+ * which the node was hardly ever idle, it grants half as many moves, down to this share of its rate. After any other, twice as many.
+ */
+const PACE = { busyAbove: 0.9, min: 1 / 4 } as const;
+
 export interface SessionMovesPorts {
   readonly random: Random;
+  readonly busyShare?: NodePorts['busyShare'];
   send(to: NodeId, message: RoutingMessage): void;
   homeOf(channel: string): Home;
   readonly balance: ClientBalance;
@@ -51,10 +62,12 @@ export class SessionMoves {
   #needsScan = false;
   #isScanning = false;
   #nextRoundAt = 0;
+  /** The share of `perSecond` that the last round granted. */
+  #pace: number = PACE.min;
   /** Since when this node has had more than its share of the clients, with no move under way. */
   #unevenSince = Number.POSITIVE_INFINITY;
-  /** Its sessions at that time. */
-  #unevenSessions = 0;
+  /** The clients of all nodes at that time. */
+  #unevenTotal = 0;
   /** Sessions to move, by their destination, which is checked again before each move. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
   #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
@@ -135,11 +148,13 @@ export class SessionMoves {
   /** Whether this node has been far above its share for `unevenMs`. */
   #isUneven(now: number): boolean {
     const { balance, sharesAddress } = this.#ports;
-    const isAbove = balance.hasCrowds && !sharesAddress && this.isIdle && balance.shares(false).isFarAboveShare;
-    const sessions = this.#ports.sessions().size;
-    const hasGrown = sessions - this.#unevenSessions > Shares.toleranceAt(sessions);
-    if (!isAbove) this.#unevenSince = Number.POSITIVE_INFINITY;
-    else if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenSessions] = [now, sessions];
+    const shares = balance.hasCrowds && !sharesAddress && this.isIdle ? balance.shares(false) : null;
+    if (shares === null || !shares.isFarAboveShare) this.#unevenSince = Number.POSITIVE_INFINITY;
+    else if (
+      this.#unevenSince > now ||
+      shares.total - this.#unevenTotal > Shares.toleranceAt(this.#ports.sessions().size)
+    )
+      [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
     return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
   }
 
@@ -215,15 +230,23 @@ export class SessionMoves {
       else total += waiting;
     }
     if (total === 0) return;
+    const perSecond = this.perSecond * this.#adjustPace();
     // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too; new sessions that already wait come first
     const budget = Math.max(
       0,
-      Math.floor((this.perSecond * 0.9 * MOVE_TIMES.roundMs) / 1_000) - this.#ports.admissionQueueLength(),
+      Math.floor((perSecond * 0.9 * MOVE_TIMES.roundMs) / 1_000) - this.#ports.admissionQueueLength(),
     );
     for (const [from, { waiting }] of this.#requests) {
       const count = Math.min(waiting, Math.max(1, Math.floor((budget * waiting) / total)));
       this.#requests.delete(from);
       if (budget > 0) this.#ports.send(from, { type: 'move-grant', count, spreadMs: MOVE_TIMES.roundMs });
     }
+  }
+
+  #adjustPace(): number {
+    const busy = this.#ports.busyShare?.();
+    if (busy === undefined) return 1;
+    this.#pace = busy > PACE.busyAbove ? Math.max(PACE.min, this.#pace / 2) : Math.min(1, this.#pace * 2);
+    return this.#pace;
   }
 }

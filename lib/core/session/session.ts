@@ -98,6 +98,8 @@ export class Session {
   /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
   ignoredMoves = 0;
   ignoredHomeNode = '';
+  /** A hash of what the client was last told to do if this node dies. */
+  toldFallbacks = 0;
   hasPublished = false;
   /** Number of the client's publishes and queries without an answer. */
   #unanswered = 0;

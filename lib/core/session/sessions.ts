@@ -7,6 +7,7 @@ import type { ClientMessage, ServerMessage } from '../../wire/client.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Revocation } from '../../wire/revocations.js';
+import { hash32 } from '../../wire/slot.js';
 import type { Slices, Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import { FairQueue } from './fair-queue.js';
@@ -28,16 +29,19 @@ export interface SessionsPorts extends SessionPorts {
 export const SESSION_TIMES = {
   /** How often waiting sessions are admitted. */
   admitMs: 20,
-  /** A message to all clients is sent to this many at a time. */
-  notifySessions: 500,
+  /** New URLs for the case that this node dies are sent to this many clients at a time, and looked up for at most so many. */
+  notifySessions: 100,
+  checkSessions: 500,
   /** The pause between two such groups. */
-  notifyMs: 50,
+  notifyMs: 25,
 } as const;
 
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
 /** Of closing one session, in the unit of `Slices`. */
 const CLOSE_COST = 30;
+/** Smaller changes of `spreadMs` are not worth a message. */
+const SPREAD_SLACK_MS = 50;
 
 export class Sessions implements SessionHost {
   readonly admitted = new Set<Session>();
@@ -45,7 +49,7 @@ export class Sessions implements SessionHost {
   readonly #admission: TokenBucket;
   readonly #sessionsPerSecond: number;
   readonly #waiting = new FairQueue<Session, ClientMessage>();
-  /** Sessions that have yet to get a `next` message: the new URLs to use if this node dies. */
+  /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
   #toNotify: Session[] = [];
   #notifyAt = Number.POSITIVE_INFINITY;
   /** The `spreadMs` in the last `next` messages. */
@@ -120,6 +124,8 @@ export class Sessions implements SessionHost {
   }
 
   welcome(session: Session): ServerMessage {
+    const [next, spreadMs] = [this.#fallbacksOf(session), this.spreadMs()];
+    session.toldFallbacks = hashOfFallbacks(next, spreadMs);
     return {
       type: 'connected',
       node: this.ports.self,
@@ -127,8 +133,8 @@ export class Sessions implements SessionHost {
       user: session.user,
       iteration: this.ports.iteration(),
       pingMs: LIMITS.clientPingMs,
-      next: this.#fallbacksOf(session),
-      spreadMs: this.spreadMs(),
+      next,
+      spreadMs,
       keys: true,
     };
   }
@@ -169,7 +175,7 @@ export class Sessions implements SessionHost {
     }
   }
 
-  /** The table changed, so all clients get new URLs to connect to if this node dies. */
+  /** The table changed, so clients may need new URLs to connect to if this node dies. */
   onTable(now: number): void {
     this.#notifyAll(now);
   }
@@ -190,10 +196,25 @@ export class Sessions implements SessionHost {
         session.sink.onUnexpectedError(error);
       }
     }
-    if (now < this.#notifyAt) return;
-    for (const session of this.#toNotify.splice(-SESSION_TIMES.notifySessions)) {
+    if (now >= this.#notifyAt) this.#notifySome(now);
+  }
+
+  #notifySome(now: number): void {
+    const spreadMs = this.#announcedSpreadMs;
+    for (
+      let checked = 0, sent = 0;
+      checked < SESSION_TIMES.checkSessions && sent < SESSION_TIMES.notifySessions;
+      checked++
+    ) {
+      const session = this.#toNotify.pop();
+      if (session === undefined) break;
       if (session.state !== 'open' || !session.movable) continue;
-      session.send({ type: 'next', next: this.#fallbacksOf(session), spreadMs: this.#announcedSpreadMs });
+      const next = this.#fallbacksOf(session);
+      const hash = hashOfFallbacks(next, spreadMs);
+      if (hash === session.toldFallbacks) continue;
+      session.toldFallbacks = hash;
+      session.send({ type: 'next', next, spreadMs });
+      sent++;
     }
     this.#notifyAt = this.#toNotify.length === 0 ? Number.POSITIVE_INFINITY : now + SESSION_TIMES.notifyMs;
   }
@@ -201,8 +222,8 @@ export class Sessions implements SessionHost {
   #admit(session: Session, now: number): void {
     this.admitted.add(session);
     session.open(now);
-    // earlier clients got a shorter `spreadMs`; notify them once it has doubled, plus 50 ms so that tiny changes do not count
-    if (this.spreadMs() > 2 * this.#announcedSpreadMs + 50) this.#notifyAll(now);
+    // earlier clients got a shorter `spreadMs`; notify them once it has doubled
+    if (this.spreadMs() > 2 * this.#announcedSpreadMs + SPREAD_SLACK_MS) this.#notifyAll(now);
   }
 
   #notifyAll(now: number): void {
@@ -215,4 +236,11 @@ export class Sessions implements SessionHost {
     if (!this.ports.sharesAddress) return this.ports.fallbackUrls(homeChannel);
     return directUrlOf === undefined ? [] : this.ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
   }
+}
+
+/** It changes with the URLs, and when `spreadMs` doubles. It is a small integer, which V8 keeps in the session itself. */
+function hashOfFallbacks(next: readonly string[], spreadMs: number): number {
+  let hash = Math.clz32(spreadMs + SPREAD_SLACK_MS);
+  for (const url of next) hash = hash32(url, hash);
+  return hash >> 1;
 }

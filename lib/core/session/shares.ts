@@ -13,6 +13,8 @@ export interface NodeLoad {
 }
 
 export class Shares {
+  /** The clients of all these nodes. */
+  readonly total: number;
   /** Clients that this node has beyond its share. */
   readonly surplus: number;
   /** How many more clients it has than the emptiest peer would at the same weight, in tolerances. */
@@ -24,7 +26,8 @@ export class Shares {
   /** With the weight 0, the peers share all clients. */
   constructor(own: Pick<NodeLoad, 'clients' | 'weight'>, peers: readonly NodeLoad[]) {
     const sumOf = (key: 'clients' | 'weight'): number => peers.reduce((sum, peer) => sum + peer[key], own[key]);
-    const perWeight = sumOf('clients') / sumOf('weight');
+    this.total = sumOf('clients');
+    const perWeight = this.total / sumOf('weight');
     let emptiest = Number.POSITIVE_INFINITY;
     for (const peer of peers) {
       emptiest = Math.min(emptiest, peer.clients / peer.weight);
