@@ -106,7 +106,8 @@ export class Directory {
     const indexById = new Map(members.map((m, i) => [m.id, i]));
     // the table has its own list of members, so its indices are not those of `nodes`
     const nodeIndices = table.members.map((m) => indexById.get(m.id) ?? -1);
-    const owners = Array.from(table.owners, (index) => (index < 0 ? -1 : nodeIndices[index]!));
+    const owners = new Array<number>(table.owners.length);
+    for (let slot = 0; slot < owners.length; slot++) owners[slot] = nodeIndices[table.owners[slot]!] ?? -1;
     // the table limits weights that are far above the median
     const effectiveWeights = new Map(table.members.map((m) => [m.id, m.weight]));
     const slotCounts = new Array<number>(members.length).fill(0);
