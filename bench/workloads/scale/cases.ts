@@ -1,6 +1,6 @@
 /** All cases of the workload `scale`, in the order in which they run. */
 import type { ScaleCase } from './case.js';
-import { crowd } from './cases/crowd.js';
+import { crowd, users } from './cases/crowd.js';
 import { fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { fewKeys, manyKeys } from './cases/keys.js';
@@ -11,6 +11,7 @@ import { presence } from './cases/presence.js';
 
 export const SCALE_CASES: readonly ScaleCase[] = [
   crowd,
+  users,
   fanout,
   leaving,
   presence,

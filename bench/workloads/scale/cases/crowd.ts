@@ -1,11 +1,12 @@
 /**
- * Anonymous readers of one channel all connect to the same node. Then a fourth node joins while messages are published. The work
- * is that of moving its share of the readers to it, with these messages and the join itself.
+ * A fourth node joins while messages are published to a large room. The work is that of moving its share of the readers to it,
+ * with these messages and the join itself.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Figure } from '../../../harness/figures.js';
 import { mean } from '../../../harness/stats.js';
-import type { ScaleCase } from '../case.js';
+import type { ScaleBed } from '../bed.js';
+import type { Outcome, ScaleCase } from '../case.js';
 import { Room } from '../room.js';
 
 const OFF_SHARE_MAX_PERCENT = 10;
@@ -14,34 +15,45 @@ const PUBLISH_PAUSE_MS = 1_000;
 const CALM_MESSAGES = 3;
 const MESSAGES_MAX = 60;
 
+const READERS = { unit: 'moved reader', sizeName: 'readers', usualSize: 3_000, nodes: 3 };
+
+/** All readers first connect to the same node. */
 export const crowd: ScaleCase = {
+  ...READERS,
   name: 'crowd',
   title: 'An anonymous crowd, and a fourth node that joins',
-  unit: 'moved reader',
-  sizeName: 'readers',
-  usualSize: 3_000,
-  nodes: 3,
   async run(bed, size) {
     const room = await Room.fill(bed, size, 'anonymous', bed.cluster.urls.slice(0, 1));
     const onThree = offShare(await room.clientsPerNode());
     const redirects = { name: 'redirects per reader', value: (await room.count('redirects')) / size };
-    const measurement = await bed.measure(async () => {
-      await bed.addNode();
-      let moves = 0;
-      for (let sent = 0, calm = 0; sent < MESSAGES_MAX && (moves === 0 || calm < CALM_MESSAGES); sent++) {
-        await room.publish();
-        await pause(PUBLISH_PAUSE_MS);
-        const before = moves;
-        moves = await room.count('moves');
-        calm = moves === before ? calm + 1 : 0;
-      }
-      return moves;
-    });
-    const moved = { name: 'readers that moved', value: (100 * (await room.count('moves'))) / size, unit: '%' };
-    const onFour = offShare(await room.clientsPerNode());
-    return { ...measurement, figures: [onThree, redirects, onFour, moved, ...(await room.figures())] };
+    const outcome = await join(bed, room, size);
+    return { ...outcome, figures: [onThree, redirects, ...outcome.figures] };
   },
 };
+
+export const users: ScaleCase = {
+  ...READERS,
+  name: 'users',
+  title: 'Users with a channel each, and a fourth node that joins',
+  run: async (bed, size) => join(bed, await Room.fill(bed, size, 'users'), size),
+};
+
+async function join(bed: ScaleBed, room: Room, size: number): Promise<Required<Outcome>> {
+  const measurement = await bed.measure(async () => {
+    await bed.addNode();
+    let moves = 0;
+    for (let sent = 0, calm = 0; sent < MESSAGES_MAX && (moves === 0 || calm < CALM_MESSAGES); sent++) {
+      await room.publish();
+      await pause(PUBLISH_PAUSE_MS);
+      const before = moves;
+      moves = await room.count('moves');
+      calm = moves === before ? calm + 1 : 0;
+    }
+    return moves;
+  });
+  const moved = { name: 'readers that moved', value: (100 * (await room.count('moves'))) / size, unit: '%' };
+  return { ...measurement, figures: [offShare(await room.clientsPerNode()), moved, ...(await room.figures())] };
+}
 
 function offShare(clients: readonly number[]): Figure {
   const share = mean(clients);
