@@ -34,10 +34,15 @@ export class PresenceObserver {
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
   #served: ReadonlySet<Slot> = new Set();
+  /** Slots with followed channels that this node owns, but does not serve yet. */
+  #takingOver: readonly Slot[] = [];
   /** Slots for which another node has spoken since the last repair. */
   readonly #toRepair = new Set<Slot>();
-  /** Messages for the owners of lost slots. They wait for the repair, because the table may change several times. */
-  readonly #toHandOver: Told[] = [];
+  /**
+   * Messages for the owners of lost slots. They wait for the repair, because the table may change several times. `prepared`: the
+   * node that needs none, because it has followed the slot.
+   */
+  readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId | undefined }[] = [];
   /** Those that were sent a moment ago, and may get lost with their link. */
   #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
   /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
@@ -102,7 +107,7 @@ export class PresenceObserver {
   }
 
   onPeerReset(peer: NodeId, now: number): void {
-    for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push(told);
+    for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push({ told });
     this.#handedOver = this.#handedOver.filter(({ to }) => to !== peer);
     if (this.#toHandOver.length > 0) this.#repairSoon(now);
   }
@@ -113,6 +118,10 @@ export class PresenceObserver {
     this.#served = new Set(this.#ports.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
+    const owns = (slot: Slot): boolean => this.#ports.ownerOf(slot) === this.#ports.self;
+    // only a node that serves a slot prepares its next owner, and the last one that did may be dead
+    for (const slot of this.#takingOver) if (!owns(slot)) this.#toHandOver.push({ told: this.#giveUp(slot, now) });
+    this.#takingOver = [...this.#slots.keys()].filter((slot) => owns(slot) && !this.#served.has(slot));
     this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
     // the next owners may be other nodes now
@@ -120,22 +129,29 @@ export class PresenceObserver {
   }
 
   #onSlotLost(slot: Slot, now: number): void {
-    this.#toRepair.delete(slot);
+    const told = this.#giveUp(slot, now);
+    const owner = this.#ports.ownerOf(slot);
+    if (owner === undefined) return;
+    const prepared = this.#expectedOwners.has(owner) ? owner : undefined;
+    if (prepared === undefined || told.channels.length > 0) this.#toHandOver.push({ told, prepared });
+    // the last `follow` may be older than the last events
+    for (const { channel, unconfirmed: subjects } of prepared === undefined ? [] : told.channels) {
+      if (subjects.length > 0)
+        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
+    }
+  }
+
+  /** Emits no more events of the slot, and returns what the app knows of it. */
+  #giveUp(slot: Slot, now: number): Told {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
-      const unconfirmed = this.#unconfirmedIn(observed);
+      const unconfirmed = this.#doubtsForNextOwner(observed);
       for (const user of unconfirmed) this.#doubt(observed, { user });
       for (const queue of this.#queues) queue.dropChannel(observed.channel);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
       return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
     });
-    const owner = this.#ports.ownerOf(slot);
-    if (owner === undefined) return;
-    if (!this.#expectedOwners.has(owner)) return void this.#toHandOver.push({ type: 'told', slot, channels });
-    // the last `follow` may be older than the last events
-    for (const { channel, unconfirmed: subjects } of channels) {
-      if (subjects.length > 0)
-        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
-    }
+    this.#toRepair.delete(slot);
+    return { type: 'told', slot, channels };
   }
 
   // time
@@ -196,10 +212,7 @@ export class PresenceObserver {
     for (const observed of this.#toAnnounce) {
       if (!this.#served.has(observed.slot)) continue;
       const { channel } = observed;
-      const subjects = this.#unconfirmedIn(observed);
-      // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
-      if (this.#toRepair.has(observed.slot))
-        subjects.push(...observed.subjects.filter((subject) => !this.#ports.isReported(channel, subject)));
+      const subjects = this.#doubtsForNextOwner(observed);
       subjectCount += subjects.length;
       for (const node of this.#ports.successorsOf(channel)) {
         const message = messages.get(node) ?? { type: 'follow', channels: [], unconfirmed: [] };
@@ -221,8 +234,9 @@ export class PresenceObserver {
   /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
   #repair(now: number): void {
     this.#repairAt = Number.POSITIVE_INFINITY;
-    for (const told of this.#toHandOver.splice(0)) {
+    for (const { told, prepared } of this.#toHandOver.splice(0)) {
       const to = this.#ports.ownerOf(told.slot) ?? this.#ports.self;
+      if (to === prepared) continue;
       this.#ports.send(to, told);
       this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
     }
@@ -265,6 +279,16 @@ export class PresenceObserver {
   #unconfirmedIn(observed: ObservedChannel): string[] {
     const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
     return [...new Set([...(this.#doubts.get(observed)?.keys() ?? []), ...queued])];
+  }
+
+  #doubtsForNextOwner(observed: ObservedChannel): string[] {
+    const unconfirmed = this.#unconfirmedIn(observed);
+    if (!this.#toRepair.has(observed.slot)) return unconfirmed;
+    // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
+    return [
+      ...unconfirmed,
+      ...observed.subjects.filter((subject) => !this.#ports.isReported(observed.channel, subject)),
+    ];
   }
 
   #snapshotOf(slot: Slot): Snapshot {
