@@ -377,6 +377,7 @@ export class Parts {
         admissionQueueLength: () => this.sessions.admissionQueueLength,
         sharesAddress: this.#options.relay,
         isLeaving: () => this.lifecycle.state === 'draining',
+        isPeerLeaving: (id) => this.membership.get(id)?.record.state === 'draining',
       },
       this.#options.movesPerSecond ?? this.#options.sessionsPerSecond,
     );

@@ -74,11 +74,25 @@ test('a node that is too busy grants a quarter of its rate of moves, and all of 
   cluster.start({ seeds: [0], sessionsPerSecond: 400 });
   cluster.runUntil(() => cluster.agreed(2), 10_000);
   cluster.run(1_000);
-  // four rounds, each with nine tenths of its part of the rate
-  t.is(movedInASecond(), 4 * 22);
+  // a tenth of the rate is left for new clients
+  t.is(movedInASecond(), 90);
   busy = 0.5;
   cluster.run(1_000);
-  t.is(movedInASecond(), 4 * 90);
+  t.is(movedInASecond(), 360);
+});
+
+test('a busy node takes the clients of a leaving one at its whole rate, however low that is', (t) => {
+  const cluster = new TestCluster();
+  cluster.busyShare = () => 1;
+  cluster.start({ sessionsPerSecond: 2 });
+  const leaving = cluster.start({ seeds: [0] });
+  cluster.runUntil(() => cluster.agreed(2), 10_000);
+  const users = Array.from({ length: 60 }, (_, i) => `u${i}`).filter((user) => leaving.core.homeOf(`@${user}`).self);
+  const sinks = users.map((user) => cluster.connect(leaving, user).sink);
+  leaving.core.drain(cluster.now);
+  cluster.run(6_000);
+  const moved = sinks.filter((sink) => sink.ofType('move').length > 0).length;
+  t.true(moved >= 9 && moved <= 12, `${moved} in 6 s`);
 });
 
 test('when a node joins, only clients whose other nodes have changed get new URLs, once', (t) => {

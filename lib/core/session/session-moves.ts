@@ -35,8 +35,8 @@ export const MOVE_TIMES = {
 const SCAN_COST = 2;
 
 /**
- * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So after a round in
- * which the node was hardly ever idle, it grants half as many moves, down to this share of its rate. After any other, twice as many.
+ * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
+ * hardly ever idle since its last grants, it grants half as many moves, down to this share of its rate. If not, twice as many.
  */
 const PACE = { busyAbove: 0.9, min: 1 / 4 } as const;
 
@@ -51,6 +51,7 @@ export interface SessionMovesPorts {
   /** All nodes share one address. So a client stays until this node leaves, and then reconnects through that address. */
   readonly sharesAddress: boolean;
   isLeaving(): boolean;
+  isPeerLeaving(id: NodeId): boolean;
   /** Number of new sessions that wait for admission. They use the same budget. */
   admissionQueueLength(): number;
 }
@@ -64,6 +65,8 @@ export class SessionMoves {
   #nextRoundAt = 0;
   /** The share of `perSecond` that the last round granted. */
   #pace: number = PACE.min;
+  /** The part of a move that the last round could not grant. Low rates consist of these. */
+  #fraction = 0;
   /** Since when this node has had more than its share of the clients, with no move under way. */
   #unevenSince = Number.POSITIVE_INFINITY;
   /** The clients of all nodes at that time. */
@@ -230,12 +233,11 @@ export class SessionMoves {
       else total += waiting;
     }
     if (total === 0) return;
-    const perSecond = this.perSecond * this.#adjustPace();
-    // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too; new sessions that already wait come first
-    const budget = Math.max(
-      0,
-      Math.floor((perSecond * 0.9 * MOVE_TIMES.roundMs) / 1_000) - this.#ports.admissionQueueLength(),
-    );
+    // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too
+    const moves = this.#fraction + (this.perSecond * this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
+    this.#fraction = moves % 1;
+    // new sessions that already wait come first
+    const budget = Math.max(0, Math.floor(moves) - this.#ports.admissionQueueLength());
     for (const [from, { waiting }] of this.#requests) {
       const count = Math.min(waiting, Math.max(1, Math.floor((budget * waiting) / total)));
       this.#requests.delete(from);
@@ -245,7 +247,8 @@ export class SessionMoves {
 
   #adjustPace(): number {
     const busy = this.#ports.busyShare?.();
-    if (busy === undefined) return 1;
+    // the clients that a leaving node has not moved by its deadline would all come at once
+    if (busy === undefined || [...this.#requests.keys()].some((id) => this.#ports.isPeerLeaving(id))) return 1;
     this.#pace = busy > PACE.busyAbove ? Math.max(PACE.min, this.#pace / 2) : Math.min(1, this.#pace * 2);
     return this.#pace;
   }
