@@ -35,6 +35,8 @@ export interface LifecyclePorts {
   members(): readonly Member[];
   /** True once this node knows the members of its cluster, or may start a cluster. */
   hasSynced(now: number): boolean;
+  /** Adopts a table that is waiting for further changes of the members. */
+  hurryTable(now: number): void;
   /** True once another node uses the same table as this node, and that table includes this node. */
   isAdopted(): boolean;
   /** Announces to the cluster that this node is now in this state. */
@@ -116,6 +118,8 @@ export class Lifecycle {
     if (table.iteration !== this.#preparedFor) {
       this.#preparedFor = table.iteration;
       this.#prepareDeadline = Math.min(this.#prepareDeadline, now + LIFECYCLE_TIMES.prepareMs);
+      // other nodes hold back their answers to a node that has another table
+      this.#ports.hurryTable(now);
       this.#handover.prepare(table, now);
     }
     this.#handover.tick(now);

@@ -390,6 +390,7 @@ export class Parts {
         isFirstNode,
         members: () => this.membership.members(),
         hasSynced: (now) => this.membership.hasSynced(now),
+        hurryTable: (now) => this.membership.hurryTable(now),
         isAdopted: () => this.#core.isTableShared(),
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,

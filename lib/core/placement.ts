@@ -40,7 +40,7 @@ export class Placement {
   readonly #parameters: TableParameters;
   readonly #ports: PlacementPorts;
   readonly #cache = new LayoutCache();
-  /** The tables that were built last, by their members as text. */
+  /** The tables that were used last, by their members as text. */
   readonly #tables = new Map<string, Table>();
   #table: Table;
   #nextTable: Table | null = null;
@@ -128,11 +128,10 @@ export class Placement {
   *#build(forecast?: Forecast): Steps<Table> {
     const members = this.#tableMembers(forecast);
     const key = JSON.stringify(members);
-    const known = this.#tables.get(key);
-    if (known !== undefined) return known;
     const limit = weightLimit(members.map(({ weight }) => weight));
     const limited = members.map((member) => (member.weight > limit ? { ...member, weight: limit } : member));
-    const table = yield* tableInSteps(this.#parameters, limited, this.#cache);
+    const table = this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, limited, this.#cache));
+    this.#tables.delete(key);
     this.#tables.set(key, table);
     if (this.#tables.size > TABLES_KEPT) this.#tables.delete(this.#tables.keys().next().value!);
     return table;

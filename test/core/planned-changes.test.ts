@@ -67,3 +67,18 @@ for (const [name, change] of Object.entries(CHANGES)) {
     t.true(waitedMaxMs < CHANNELS_DEFAULTS.takeoverDelayMs, `${waitedMaxMs} ms`);
   });
 }
+
+test('no slot has two owners if the others adopt the table later than the node that joins, as earlier releases do', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, { slots: SLOTS });
+  for (const { core } of cluster.nodes) core.membership.hurryTable = () => undefined;
+  cluster.run(1_000);
+  cluster.start({ seeds: [0], slots: SLOTS });
+  const served = () => cluster.nodes.reduce((sum, { core }) => sum + core.channels.copies.servedSlots().length, 0);
+  const counts = Array.from({ length: 60 }, () => {
+    cluster.run(15);
+    return served();
+  });
+  t.true(cluster.agreed(4));
+  t.deepEqual([Math.max(...counts), counts.at(-1)], [SLOTS, SLOTS]);
+});

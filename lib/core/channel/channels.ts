@@ -109,7 +109,7 @@ export class Channels {
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
     this.#onHoldersChange(now);
-    this.#receiver.answerAsks(now);
+    this.#receiver.answerAsks('all', now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
@@ -219,7 +219,7 @@ export class Channels {
   tick(now: number): void {
     this.#checkForPause(now);
     this.#takeover.tick(now);
-    if (now >= this.#receiver.answerAt) this.#receiver.answerAsks(now);
+    if (now >= this.#receiver.answerAt) this.#receiver.answerAsks('due', now);
     this.#journal?.tick(now);
     if (now >= this.#timeoutCheckAt) {
       this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;

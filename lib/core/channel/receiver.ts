@@ -228,10 +228,10 @@ export class Receiver {
     return this.#asks[0]?.until ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Answers the nodes that wait, at `answerAt` or when this node has a new table. */
-  answerAsks(now: number): void {
-    const asks = this.#asks;
-    this.#asks = [];
+  /** Answers the nodes that have waited long enough, or all of them if this node has a new table. */
+  answerAsks(which: 'due' | 'all', now: number): void {
+    const asks = this.#asks.filter(({ until }) => which === 'all' || until <= now);
+    this.#asks = this.#asks.slice(asks.length);
     for (const { peer, ask } of asks) if (peer.isUp) this.#answer(peer, ask, now);
   }
 

@@ -31,11 +31,10 @@ interface Awaited extends HeldLog {
 const SLOT_COST = 5;
 const CHANNEL_COST = 3;
 /**
- * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about the slots for which
- * publishes wait, and this share of all slots. If its answers take longer than `STEP_MS`, the next round begins without them.
+ * An answer about thousands of slots would stop its node for tens of milliseconds. So a takeover has this many rounds, and
+ * slots for which publishes wait come first. If answers take longer than `stepMs`, the next round begins without them.
  */
-const SLOTS_PER_STEP = { share: 1 / 64, min: 16 } as const;
-const STEP_MS = 20;
+const ROUNDS = { count: 8, slotsMin: 16, stepMs: 20 } as const;
 
 export class Takeover {
   readonly #store: ChannelStore;
@@ -46,6 +45,7 @@ export class Takeover {
   readonly #rounds = new Map<number, Round>();
   /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`, or when the last one ends. */
   readonly #gained = new Set<Slot>();
+  #slotsPerRound: number = ROUNDS.slotsMin;
   #lastStep: Round | null = null;
   #askAt = Number.POSITIVE_INFINITY;
   /** Slots whose round has ended, and that are about to be served. */
@@ -83,6 +83,7 @@ export class Takeover {
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
     for (const slot of slots) this.#gained.add(slot);
+    this.#slotsPerRound = Math.max(ROUNDS.slotsMin, Math.ceil(this.#gained.size / ROUNDS.count));
     if (wasPlanned || this.#copies.livePeers().length === 0) this.#askForGained(now);
     else this.#askAt = Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
   }
@@ -101,15 +102,14 @@ export class Takeover {
 
   #askForGained(now: number): void {
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
-    const step = Math.max(SLOTS_PER_STEP.min, SLOTS_PER_STEP.share * this.#copies.table!.owners.length);
-    const slotsMax = this.#copies.livePeers().length === 0 ? Number.POSITIVE_INFINITY : slots.length + step;
+    const slotsMax = this.#copies.livePeers().length === 0 ? Number.POSITIVE_INFINITY : this.#slotsPerRound;
     for (const slot of this.#gained) {
       if (slots.length >= slotsMax) break;
       this.#gained.delete(slot);
       slots.push(slot);
     }
     const hasMore = this.#gained.size > 0;
-    this.#askAt = hasMore ? now + STEP_MS : Number.POSITIVE_INFINITY;
+    this.#askAt = hasMore ? now + ROUNDS.stepMs : Number.POSITIVE_INFINITY;
     const round = slots.length > 0 ? this.#askAll(slots, now) : null;
     this.#lastStep = hasMore ? round : null;
   }

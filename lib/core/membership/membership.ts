@@ -175,9 +175,9 @@ export class Membership {
     return this.#tableSchedule.dueAt !== Number.POSITIVE_INFINITY;
   }
 
-  /** Makes the next table due without waiting for further changes. */
+  /** If the table is outdated, makes the next one due without waiting for further changes. */
   hurryTable(now: number): void {
-    this.#tableSchedule.onChange(now, true);
+    if (this.isTableOutdated) this.#tableSchedule.onChange(now, true);
   }
 
   /** Whether the table must be rebuilt now. Returns true only once per change. */
