@@ -90,11 +90,9 @@ const HEX = new Set(Buffer.from('0123456789abcdefABCDEF'));
 const EXACT_DIGITS = 15;
 
 /** The keys in nearly every publish, by their first byte. A new string takes several times as long to create and to use as a key. */
-const COMMON_KEYS = new Array<{ readonly name: string; readonly quoted: Uint8Array } | undefined>(256).fill(undefined);
+const COMMON_KEYS = new Array<string | undefined>(256).fill(undefined);
 for (const name of ['channel', 'data', 'id', 'messages', 'publisher', 'ref', 'seq', 'type'])
-  COMMON_KEYS[name.charCodeAt(0)] = { name, quoted: Buffer.from(`"${name}"`) };
-
-const NO_PUBLISHER = { text: Buffer.alloc(0) as Buffer, value: '' };
+  COMMON_KEYS[name.charCodeAt(0)] = name;
 
 /** For `skipValue`: the closing brackets of the open lists and objects. */
 const closings = new Uint8Array(LIMITS.jsonValuesMax);
@@ -109,7 +107,7 @@ class Scanner {
   /** The bytes of strings, combined with OR: at least 0x80 if there was a character beyond ASCII. */
   #bits = 0;
   #hasEscapes = false;
-  #lastPublisher = NO_PUBLISHER;
+  #lastPublisher = '';
 
   constructor(json: Buffer | string, start: number, end?: number) {
     this.#bytes = (typeof json === 'string' ? Buffer.from(json) : json) as BufferWithSlices;
@@ -161,24 +159,24 @@ class Scanner {
   #key(): string {
     this.#peek();
     const common = COMMON_KEYS[this.#bytes[this.#at + 1] ?? 0];
-    if (common === undefined || !this.#hasBytes(common.quoted)) return this.#string();
-    this.#at += common.quoted.length;
-    return common.name;
+    return common !== undefined && this.#skipIfString(common) ? common : this.#string();
   }
 
   /** The messages of a frame mostly have the same one. */
   #publisher(): unknown {
-    this.#peek();
-    const { text, value } = this.#lastPublisher;
-    const start = this.#at;
-    if (text.length > 0 && this.#hasBytes(text)) {
-      this.#at += text.length;
-      return value;
-    }
+    if (this.#skipIfString(this.#lastPublisher)) return this.#lastPublisher;
     const publisher = this.#value();
-    if (typeof publisher === 'string')
-      this.#lastPublisher = { text: this.#bytes.subarray(start, this.#at), value: publisher };
+    if (typeof publisher === 'string' && !this.#hasEscapes && this.#bits < 0x80) this.#lastPublisher = publisher;
     return publisher;
+  }
+
+  /** `ascii` must need no escapes. */
+  #skipIfString(ascii: string): boolean {
+    if (this.#peek() !== QUOTE) return false;
+    const end = this.#at + 1 + ascii.length;
+    if (this.#bytes[end] !== QUOTE || !this.#has(ascii, this.#at + 1)) return false;
+    this.#at = end + 1;
+    return true;
   }
 
   data(): string | typeof TOO_DEEP {
@@ -341,12 +339,6 @@ class Scanner {
       else if (byte !== SPACE && byte !== TAB) return byte;
     }
     return undefined;
-  }
-
-  #hasBytes(expected: Uint8Array): boolean {
-    const [bytes, at] = [this.#bytes, this.#at];
-    for (let i = 0; i < expected.length; i++) if (bytes[at + i] !== expected[i]) return false;
-    return true;
   }
 
   #has(ascii: string, at: number): boolean {
