@@ -222,6 +222,26 @@ test('many feeds look for their new owner in slices', (t) => {
   t.true(Math.max(...perTurn) <= 250, String(perTurn));
 });
 
+test('the leases of many streams are renewed in slices', (t) => {
+  const harness = new FeedHarness();
+  harness.owner = OWNER;
+  for (let i = 0; i < 10_000; i++) {
+    harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+    const { channel, streamId } = harness.lastSent('interest');
+    harness.feeds.onMessage(OWNER, { type: 'feed-start', channel, streamId, position: '1~', recovered: true }, 0);
+  }
+  const renewed = () =>
+    harness.sent.splice(0).flatMap(({ message: m }) => (m.type === 'interest-renew' ? m.items : []));
+  harness.peers.tick(0);
+  const perTurn = [renewed()];
+  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
+    harness.slices.run(0);
+    perTurn.push(renewed());
+  }
+  t.is(new Set(perTurn.flat().map(({ channel }) => channel)).size, 10_000);
+  t.true(perTurn.every(({ length }) => length <= 2_000));
+});
+
 test('a reader misses nothing if its channel moves away and back before its feed was opened again', (t) => {
   const harness = new FeedHarness();
   const reader = new TestReader('c', 'now');

@@ -40,6 +40,9 @@ export const FEED_TIMES = {
 const WAITING_COST = 0.2;
 const READER_COST = 10;
 const REVISIT_AT_ONCE_COST = 500;
+/** The cost of renewing or checking a lease. */
+export const LEASE_COST = 1;
+const LEASES_PER_STEP = 500;
 
 type FeedMessage = Extract<
   RoutingMessage,
@@ -110,17 +113,25 @@ export class Feeds {
     return feed === undefined ? 0 : feed.liveReaders.length + feed.laggingReaders.size;
   }
 
-  /** Active streams from other nodes, by owner, to renew their leases. */
-  interests(): Map<NodeId, { channel: string; streamId: number }[]> {
+  /** Renews the leases of all streams from other nodes, in steps. */
+  *renewLeases(): Generator<number, void> {
     const byOwner = new Map<NodeId, { channel: string; streamId: number }[]>();
-    for (const feed of this.#feeds.values()) {
-      if (feed.upstream.kind !== 'remote') continue;
-      const { node, streamId } = feed.upstream;
-      const items = byOwner.get(node) ?? [];
-      items.push({ channel: feed.channel, streamId });
-      byOwner.set(node, items);
+    const send = (): void => {
+      for (const [owner, items] of byOwner) this.#ports.send(owner, { type: 'interest-renew', items });
+      byOwner.clear();
+    };
+    let count = 0;
+    for (const { channel, upstream } of this.#feeds.values()) {
+      if (upstream.kind === 'remote') {
+        const items = byOwner.get(upstream.node) ?? [];
+        items.push({ channel, streamId: upstream.streamId });
+        byOwner.set(upstream.node, items);
+      }
+      if (++count % LEASES_PER_STEP > 0) continue;
+      send();
+      yield LEASES_PER_STEP * LEASE_COST;
     }
-    return byOwner;
+    send();
   }
 
   // notifications from this node's own channels

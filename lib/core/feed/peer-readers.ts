@@ -8,7 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { Entry, Gap } from '../types.js';
-import type { Feeds } from './feeds.js';
+import { type Feeds, LEASE_COST } from './feeds.js';
 import type { FeedPorts } from './ports.js';
 import { FeedReader } from './reader.js';
 
@@ -91,10 +91,12 @@ export class PeerReaders {
   readonly #feeds: Feeds;
   readonly #readers = new Map<NodeId, Map<string, PeerReader>>();
   #checkAt = 0;
+  readonly #checkLeases: (budget: number) => void;
 
   constructor(ports: FeedPorts, feeds: Feeds) {
     this.ports = ports;
     this.#feeds = feeds;
+    this.#checkLeases = ports.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {
@@ -156,12 +158,18 @@ export class PeerReaders {
   tick(now: number): void {
     if (now < this.#checkAt) return;
     this.#checkAt = now + LEASE.renewMs;
+    this.#checkLeases(100 * LEASE_COST);
+  }
+
+  *#renewAndExpire(now: number): Generator<number, void> {
+    yield* this.#feeds.renewLeases();
     for (const [peer, readers] of this.#readers) {
       for (const reader of [...readers.values()]) {
-        if (now > reader.renewedAt + LEASE.endsMs) this.#detach(peer, reader.channel);
+        if (now > reader.renewedAt + LEASE.endsMs && this.#readers.get(peer)?.get(reader.channel) === reader)
+          this.#detach(peer, reader.channel);
+        yield LEASE_COST;
       }
     }
-    for (const [owner, items] of this.#feeds.interests()) this.ports.send(owner, { type: 'interest-renew', items });
   }
 
   #detach(peer: NodeId, channel: string): void {
