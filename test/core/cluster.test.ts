@@ -326,3 +326,26 @@ test('a publish with the highest possible age costs no link', (t) => {
   cluster.run(100);
   t.deepEqual(results, Array(9).fill(true));
 });
+
+test('a lone node commits a flood of publishes within the turn, each in its journal before it is delivered and answered', (t) => {
+  const cluster = new TestCluster();
+  let journal = '';
+  cluster.onWriting = (_, record) => {
+    journal += Buffer.from(record).toString('latin1');
+  };
+  const node = cluster.start();
+  const { sink } = cluster.connect(node, 'ann');
+  cluster.run(100);
+  const texts = Array.from({ length: 200 }, (_, i) => `text ${i}.`);
+  const sent = texts.map((text) => cluster.publish(node, '@ann', text));
+  const answered = sent.filter(({ result }) => result?.ok).length;
+  t.true(answered > 100 && answered < 200, `${answered} answers`);
+  t.is(sink.entries.length, answered);
+  t.true(journal.includes(texts[answered - 1]!));
+  cluster.run(1);
+  t.true(sent.every(({ result }) => result?.ok));
+  t.deepEqual(
+    sink.entries.map(({ data }) => data),
+    texts,
+  );
+});

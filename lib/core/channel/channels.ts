@@ -29,6 +29,11 @@ const TIMEOUT_CHECK_MS = 50;
 const RETENTION_INTERVAL_MS = 1_000;
 /** A sweep that costs more (../slices.ts) continues in slices. */
 const SWEEP_AT_ONCE_COST = 500;
+/**
+ * Publishes that need no other node are committed in groups of this size within a turn. If thousands waited for its end, the
+ * garbage collector would copy them all, which costs a tenth of the time.
+ */
+const APPENDS_PER_FLUSH = 64;
 /** If `tick` comes this late, other nodes may have declared this one dead meanwhile. */
 const LATE_TIMER_MS = 1_000;
 
@@ -52,6 +57,7 @@ export class Channels {
   #timeoutCheckAt = 0;
   #retentionAt = 0;
   #syncAt = 0;
+  #appendsSinceFlush = 0;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
@@ -169,6 +175,7 @@ export class Channels {
   append(request: EntryRequest, now: number): void {
     this.#checkForPause(now);
     this.#owner.append(request, now);
+    if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.flush(now);
   }
 
   /** Answers `timeout` to all publishes that wait here. */
@@ -264,6 +271,7 @@ export class Channels {
 
   /** Call it once at the end of each turn in which any of the above was called. */
   flush(now: number): void {
+    this.#appendsSinceFlush = 0;
     this.#journal?.flush();
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
