@@ -19,6 +19,7 @@ import {
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
+import { renewInSteps } from '../renewals.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { Feed, LOCAL } from './feed.js';
 import type { FeedPorts } from './ports.js';
@@ -42,7 +43,6 @@ const READER_COST = 10;
 const REVISIT_AT_ONCE_COST = 500;
 /** The cost of renewing or checking a lease. */
 export const LEASE_COST = 1;
-const LEASES_PER_STEP = 500;
 
 type FeedMessage = Extract<
   RoutingMessage,
@@ -113,25 +113,15 @@ export class Feeds {
     return feed === undefined ? 0 : feed.liveReaders.length + feed.laggingReaders.size;
   }
 
-  /** Renews the leases of all streams from other nodes, in steps. */
-  *renewLeases(): Generator<number, void> {
-    const byOwner = new Map<NodeId, { channel: string; streamId: number }[]>();
-    const send = (): void => {
-      for (const [owner, items] of byOwner) this.#ports.send(owner, { type: 'interest-renew', items });
-      byOwner.clear();
-    };
-    let count = 0;
-    for (const { channel, upstream } of this.#feeds.values()) {
-      if (upstream.kind === 'remote') {
-        const items = byOwner.get(upstream.node) ?? [];
-        items.push({ channel, streamId: upstream.streamId });
-        byOwner.set(upstream.node, items);
-      }
-      if (++count % LEASES_PER_STEP > 0) continue;
-      send();
-      yield LEASES_PER_STEP * LEASE_COST;
-    }
-    send();
+  /** Renews the leases of all streams from other nodes. */
+  renewLeases(): Generator<number, void> {
+    return renewInSteps<Feed, { channel: string; streamId: number }>(this.#feeds.values(), {
+      cost: LEASE_COST,
+      visit: ({ channel, upstream }, add) => {
+        if (upstream.kind === 'remote') add(upstream.node, { channel, streamId: upstream.streamId });
+      },
+      send: (owner, items) => this.#ports.send(owner, { type: 'interest-renew', items }),
+    });
   }
 
   // notifications from this node's own channels

@@ -10,7 +10,7 @@ import { EventQueue } from './event-queue.js';
 import { ObservedChannel, type OnChange } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
-import { PRESENCE_TIMES } from './times.js';
+import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
@@ -175,18 +175,19 @@ export class PresenceObserver {
   }
 
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
-  renew(now: number): void {
+  *renew(now: number): Generator<number, void> {
     this.#handedOver = this.#handedOver.filter(({ until }) => now < until);
     for (const [slot, channels] of this.#slots) {
-      const owns = this.#served.has(slot);
       for (const [channel, observed] of channels) {
+        const owns = this.#served.has(slot);
         if (owns ? this.#isNeeded(observed) : now < observed.followedUntil) {
           if (owns) this.#toAnnounce.add(observed);
-          continue;
+        } else {
+          channels.delete(channel);
+          this.#doubts.delete(observed);
+          this.#ports.unwatch(observed);
         }
-        channels.delete(channel);
-        this.#doubts.delete(observed);
-        this.#ports.unwatch(observed);
+        yield RENEWAL_COST;
       }
       if (channels.size === 0) this.#slots.delete(slot);
     }

@@ -19,6 +19,9 @@ import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
+/** In the unit of `Slices`. */
+const RENEW_AT_ONCE_COST = 500;
+
 export class ChannelPresence {
   readonly #ports: PresencePorts;
   readonly #states: ReaderStates;
@@ -31,6 +34,7 @@ export class ChannelPresence {
   readonly #toReport = new Set<LocalReaders>();
   /** Messages from this node to itself, handled in the next `tick` at the latest. */
   readonly #toSelf: PresenceMessage[] = [];
+  readonly #renew: (budget: number) => void;
   #lastVersion = 0;
   readonly #nextVersion = (): number => ++this.#lastVersion;
   #nextBatchAt = 0;
@@ -46,6 +50,7 @@ export class ChannelPresence {
     this.#rosters = new Rosters(this.#ports);
     this.#queries = new PresenceQueries(this.#ports, this.#states);
     this.#views = new RosterViews(this.#ports, this.#queries);
+    this.#renew = ports.slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
   }
 
   // the app and the clients of this node
@@ -197,7 +202,10 @@ export class ChannelPresence {
 
   tick(now: number): void {
     this.#queries.tick(now);
-    if (now >= this.#renewAt) this.#renew(now);
+    if (now >= this.#renewAt) {
+      this.#renewAt = now + PRESENCE_TIMES.renewMs;
+      this.#renew(RENEW_AT_ONCE_COST);
+    }
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
       for (const local of this.#toReport) if (!local.report(now, this.#ports.send)) this.#toReport.delete(local);
@@ -210,11 +218,15 @@ export class ChannelPresence {
     this.#handleToSelf(now);
   }
 
-  #renew(now: number): void {
-    this.#renewAt = now + PRESENCE_TIMES.renewMs;
-    this.#observer?.renew(now);
-    this.#views.renew();
-    this.#rosters.renew(now);
+  /** `now`: when it began. */
+  *#renewAll(now: number): Generator<number, void> {
+    for (const steps of [this.#observer?.renew(now) ?? [], this.#views.renew(), this.#rosters.renew(now)]) {
+      for (const cost of steps) {
+        this.#handleToSelf(Math.max(now, this.#ports.slices.now));
+        yield cost;
+      }
+    }
+    this.#handleToSelf(Math.max(now, this.#ports.slices.now));
     for (const [channel, local] of this.#localReaders) {
       if (now < local.trackedUntil) continue;
       this.#localReaders.delete(channel);

@@ -1,10 +1,11 @@
 /** The rosters (user lists) that clients of this node see. The channels' owners send updates. */
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
+import { renewInSteps } from '../renewals.js';
 import type { PresencePorts } from './ports.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
-import { PRESENCE_TIMES } from './times.js';
+import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 
 type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
 
@@ -15,7 +16,7 @@ export class RosterViews {
   /** Views whose owner has not answered, and when to ask the owner again. */
   readonly #unanswered = new Map<RosterView, number>();
   /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
-  #unused = new Set<RosterView>();
+  readonly #unused = new Set<RosterView>();
 
   constructor(ports: PresencePorts, queries: PresenceQueries) {
     this.#ports = ports;
@@ -78,25 +79,22 @@ export class RosterViews {
   }
 
   /** Repeats the requests to the owners, and deletes views that have been unused since the last call. */
-  renew(): void {
-    const byOwner = new Map<NodeId, WatchedChannel[]>();
-    const unused = new Set<RosterView>();
-    for (const view of this.#views.values()) {
-      const owner = this.#ownerOf(view);
-      if (this.#unused.has(view)) {
-        this.#views.delete(view.channel);
-        this.#unanswered.delete(view);
-        if (owner !== undefined) this.#ports.send(owner, { type: 'unwatch', channel: view.channel });
-        continue;
-      }
-      if (view.isUnused) unused.add(view);
-      if (owner === undefined) continue;
-      const items = byOwner.get(owner) ?? [];
-      items.push(view);
-      byOwner.set(owner, items);
-    }
-    this.#unused = unused;
-    for (const [owner, items] of byOwner) this.#ports.send(owner, { type: 'watch', items });
+  renew(): Generator<number, void> {
+    return renewInSteps<RosterView, WatchedChannel>(this.#views.values(), {
+      cost: RENEWAL_COST,
+      visit: (view, add) => {
+        const owner = this.#ownerOf(view);
+        if (this.#unused.delete(view)) {
+          this.#views.delete(view.channel);
+          this.#unanswered.delete(view);
+          if (owner !== undefined) this.#ports.send(owner, { type: 'unwatch', channel: view.channel });
+          return;
+        }
+        if (view.isUnused) this.#unused.add(view);
+        if (owner !== undefined) add(owner, view);
+      },
+      send: (owner, items) => this.#ports.send(owner, { type: 'watch', items }),
+    });
   }
 
   #ownerOf(view: RosterView): NodeId | undefined {

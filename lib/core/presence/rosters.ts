@@ -1,9 +1,10 @@
 /** A roster (user list) for each channel owned by this node and watched by any node's clients. */
 import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
+import { renewInSteps } from '../renewals.js';
 import type { PresencePorts } from './ports.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
-import { PRESENCE_TIMES } from './times.js';
+import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 
 export class Rosters {
   readonly #ports: PresencePorts;
@@ -91,20 +92,17 @@ export class Rosters {
   }
 
   /** Tells each node with readers which of its reports arrived last. If that is not its latest, it sends a complete new one. */
-  renew(now: number): void {
-    const byNode = new Map<NodeId, TrackedChannel[]>();
-    for (const roster of this.#rosters.values()) {
-      for (const [node, until] of roster.watchers) if (now >= until) roster.watchers.delete(node);
-      if (roster.watchers.size === 0 && now >= roster.neededUntil) this.#delete(roster);
-      else {
-        for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting])) {
-          const items = byNode.get(node) ?? [];
-          items.push({ channel: roster.channel, version: roster.reportVersionOf(node) });
-          byNode.set(node, items);
-        }
-      }
-    }
-    for (const [node, items] of byNode) this.#ports.send(node, { type: 'track', items });
+  renew(now: number): Generator<number, void> {
+    return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
+      cost: RENEWAL_COST,
+      visit: (roster, add) => {
+        for (const [node, until] of roster.watchers) if (now >= until) roster.watchers.delete(node);
+        if (roster.watchers.size === 0 && now >= roster.neededUntil) return this.#delete(roster);
+        for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
+          add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });
+      },
+      send: (node, items) => this.#ports.send(node, { type: 'track', items }),
+    });
   }
 
   #create(channel: string, now: number): Roster {

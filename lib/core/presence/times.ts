@@ -35,3 +35,6 @@ export const PRESENCE_TIMES = {
   /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
   announcePerUserMs: 0.05,
 } as const;
+
+/** The cost (../slices.ts) of repeating the request for one channel. */
+export const RENEWAL_COST = 4;
