@@ -13,7 +13,7 @@ export interface ScaleCase {
   readonly usualSize: number;
   readonly nodes: number;
   /** Options of `halod start` for every node. */
-  options?(size: number): readonly string[];
+  options?(size: number): readonly string[] | Promise<readonly string[]>;
   /** Whether the nodes keep their history on disk. */
   readonly onDisk?: boolean;
   /** Prepares the nodes, and then does the work inside `bed.measure`. */

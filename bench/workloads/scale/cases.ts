@@ -1,6 +1,7 @@
 /** All cases of the workload `scale`, in the order in which they run. */
 import type { ScaleCase } from './case.js';
 import { crowd, users } from './cases/crowd.js';
+import { events } from './cases/events.js';
 import { fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { fewKeys, manyKeys } from './cases/keys.js';
@@ -15,6 +16,7 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   fanout,
   leaving,
   presence,
+  events,
   eviction,
   smallChannels,
   compaction,

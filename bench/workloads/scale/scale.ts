@@ -47,7 +47,7 @@ export async function runScale(
 }
 
 async function runOnce(scaleCase: ScaleCase, size: number): Promise<Outcome> {
-  const bed = new ScaleBed(scaleCase.options?.(size) ?? [], scaleCase.onDisk);
+  const bed = new ScaleBed((await scaleCase.options?.(size)) ?? [], scaleCase.onDisk);
   try {
     await bed.cluster.startAll(scaleCase.nodes);
     return await scaleCase.run(bed, size);

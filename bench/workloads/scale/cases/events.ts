@@ -1,0 +1,30 @@
+/** Users connect while the app gets an event for each. Then they stay until the nodes have renewed what they know of them. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { setTimeout as pause } from 'node:timers/promises';
+import { PRESENCE_TIMES } from '../../../../lib/core/presence/times.js';
+import type { ScaleCase } from '../case.js';
+import { Room } from '../room.js';
+
+/** Starts an app that accepts everything, and lasts as long as this process. Resolves with its URL. */
+async function startApp(): Promise<string> {
+  const server = createServer((request, response) => request.resume().on('end', () => response.end()));
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+export const events: ScaleCase = {
+  name: 'events',
+  title: 'Users connect, and the app follows who is online',
+  unit: 'user',
+  sizeName: 'users',
+  usualSize: 3_000,
+  nodes: 3,
+  options: async () => ['--events-url', await startApp(), '--events-secret', 'a secret that only this benchmark uses'],
+  run: (bed, size) =>
+    bed.measure(async () => {
+      await Room.fill(bed, size, 'users');
+      return pause(PRESENCE_TIMES.renewMs, size);
+    }),
+};
