@@ -94,3 +94,18 @@ test('when a node joins and takes over channels, the apps get no events', (t) =>
   cluster.run(10_000);
   t.deepEqual(events, []);
 });
+
+test('no event is repeated if two nodes join a second after each other', (t) => {
+  const cluster = startCluster(1);
+  const events = observe(cluster);
+  for (let i = 0; i < 60; i++) enter(cluster, cluster.nodes[0]!, `u${i}`);
+  cluster.run(6_000);
+  events.length = 0;
+  for (const count of [2, 3]) {
+    cluster.start({ seeds: [0] }).core.observePresence((event) => events.push(describe(event)), cluster.now);
+    cluster.runUntil(() => cluster.agreed(count), 10_000);
+    cluster.run(1_000);
+  }
+  cluster.run(10_000);
+  t.deepEqual(events, []);
+});

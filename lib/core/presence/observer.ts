@@ -89,7 +89,7 @@ export class PresenceObserver {
     }
   }
 
-  /** Both nodes have owned the slot at once. Where they have told the app different things, it may believe either. */
+  /** From another owner of the slot, whom this node has not followed. Where their lists differ, the app may believe either. */
   onTold({ slot, channels }: Told, now: number): void {
     for (const { channel, unconfirmed } of channels) {
       const observed = this.#find(channel) ?? this.#follow(channel, true, now);

@@ -172,9 +172,10 @@ export class ChannelPresence {
 
   /** The table changed, or this node gained or lost slots. */
   onTable(now: number): void {
+    // first, because it needs the rosters of the slots that were lost
+    this.#observer?.onTable(now);
     this.#rosters.onTable(now);
     this.#views.onTable(now);
-    this.#observer?.onTable(now);
     // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
     this.#observeAll(true, now);
     this.#handleToSelf(now);
