@@ -349,3 +349,15 @@ test('a lone node commits a flood of publishes within the turn, each in its jour
     texts,
   );
 });
+
+test('an error while a flood is committed reaches the flush of the turn, which stops the node, and no publisher', (t) => {
+  const cluster = new TestCluster();
+  const node = cluster.start();
+  const { sink } = cluster.connect(node, 'ann');
+  cluster.run(100);
+  sink.entry = () => {
+    throw new Error('a bug');
+  };
+  t.notThrows(() => Array.from({ length: 200 }, (_, i) => cluster.publish(node, '@ann', i)));
+  t.throws(() => cluster.run(1), { message: 'a bug' });
+});

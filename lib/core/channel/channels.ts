@@ -1,7 +1,7 @@
 /**
  * All channels that a node holds, as the owner of their slot or as a copy. The rules R1 to R4 (docs/design/channels.md) are enforced only in
- * this folder. Each call stores entries immediately, but only queues what peers and readers will get. At the end of a turn,
- * `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
+ * this folder. Each call stores entries immediately, and queues what peers and readers will get. At the end of a turn, or
+ * earlier in a flood, `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
  */
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
@@ -58,6 +58,7 @@ export class Channels {
   #retentionAt = 0;
   #syncAt = 0;
   #appendsSinceFlush = 0;
+  #failure: Error | null = null;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
@@ -175,7 +176,16 @@ export class Channels {
   append(request: EntryRequest, now: number): void {
     this.#checkForPause(now);
     this.#owner.append(request, now);
-    if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.flush(now);
+    if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.#flushEarly(now);
+  }
+
+  /** An error must stop the node. But the publisher's caller would take it for its own, so the next `flush` throws it. */
+  #flushEarly(now: number): void {
+    try {
+      this.flush(now);
+    } catch (error) {
+      this.#failure = error as Error;
+    }
   }
 
   /** Answers `timeout` to all publishes that wait here. */
@@ -266,11 +276,13 @@ export class Channels {
   }
 
   needsFlush(now: number): boolean {
+    if (this.#failure !== null) return true;
     return this.#delivery.hasWork || this.#sender.hasWork(now) || (this.#journal?.hasWork ?? false);
   }
 
-  /** Call it once at the end of each turn in which any of the above was called. */
+  /** Call it at the end of each turn in which any of the above was called. */
   flush(now: number): void {
+    if (this.#failure !== null) throw this.#failure;
     this.#appendsSinceFlush = 0;
     this.#journal?.flush();
     this.#sender.flush(now);
