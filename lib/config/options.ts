@@ -360,7 +360,7 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     kind: integer(1, 100_000),
     default: 2_000,
     group: 'operation',
-    help: 'clients a second that other nodes move to this node',
+    help: 'the most clients a second that other nodes move to this node',
   }),
   option('targetClients', {
     name: 'target-clients',
