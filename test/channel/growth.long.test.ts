@@ -110,12 +110,13 @@ test('a joining node gets its history in steps with pauses, and a new owner does
   doesNotGrow(
     t,
     (size) => {
-      const { cluster, options, node } = filled(size, { copies: 2 }, 2, (i) => `room:${i % 4}`);
-      const meter = new WorkMeter(node);
+      const { cluster, options } = filled(size, { copies: 2 }, 2, (i) => `room:${i % 4}`);
+      // either node may send most of it
+      const meters = cluster.nodes.map((node) => new WorkMeter(node));
       const joiner = cluster.start({ ...options, seeds: [0] });
       const bytesAt = new Map<number, number>();
       cluster.onOutput = (from, frame) => {
-        if (from === node) bytesAt.set(cluster.now, (bytesAt.get(cluster.now) ?? 0) + (frame?.length ?? 0));
+        if (from !== joiner) bytesAt.set(cluster.now, (bytesAt.get(cluster.now) ?? 0) + (frame?.length ?? 0));
       };
       cluster.runUntil(() => cluster.agreed(3), 20_000);
       t.true(Math.max(...bytesAt.values()) < 100_000);
@@ -124,7 +125,7 @@ test('a joining node gets its history in steps with pauses, and a new owner does
       cluster.run(1_000);
       t.is(joiner.core.channels.store.sizes.entries, size);
       t.is(historyOf(cluster, joiner, 'room:3', '', 1).entries[0]!.id, `m${size - 1}`);
-      return meter.longestTurn;
+      return Math.max(...meters.map(({ longestTurn }) => longestTurn));
     },
     3_000,
   );
