@@ -48,8 +48,8 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     replace: 'if (false)',
     alsoEdit: {
       file: 'core/presence/roster-views',
-      find: "this.#ports.send(owner, { type: 'watch', items });",
-      replace: ';',
+      find: "this.#ports.send(owner, { type: 'watch', items })",
+      replace: 'undefined',
     },
     rule: 'wrong list',
     profile: 'moves',
