@@ -11,7 +11,7 @@ import type { NodeId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import type { MemberRecord, MembershipMessage, SignedState } from '../../lib/wire/membership.js';
 import { idOfNumber } from '../sim/membership/member-program.js';
-import { TestIdentity, TestMembership } from './harness.js';
+import { claim, TestIdentity, TestMembership } from './harness.js';
 
 function recordOf(n: number, generation = 1, incarnation = 0, state: SignedState = 'alive'): MemberRecord {
   return {
@@ -207,6 +207,17 @@ test('if a member refuses connections, a node waits for a second report, unless 
   t.deepEqual(states(), ['suspect', 'suspect', 'alive']);
   node.membership.onLinkDown(others[2]!.id, 'refused', 0);
   t.deepEqual(states(), ['failed', 'failed', 'failed']);
+});
+
+test('if a member has refused one node and is silent then, the others still pass on that they suspect it too', (t) => {
+  const node = new TestMembership();
+  const [member, refused, third] = [new TestIdentity(), new TestIdentity(), new TestIdentity()];
+  node.receive(refused, [member.record(), refused.record(), third.record()]);
+  node.receive(refused, [], [claim('refused', member.record(), refused)]);
+  node.advance(TIMINGS.lan.suspicionMinMs);
+  const claims = node.sent.flatMap(({ message }) => (message.type === 'news' ? message.claims : []));
+  const last = claims.findLast(({ id }) => id === member.id)!;
+  t.deepEqual([last.kind, last.reporters], ['suspect', [refused.id, node.identity.id]]);
 });
 
 test('nodes start a new cluster only once their number has not changed for 300 ms', (t) => {

@@ -216,7 +216,10 @@ export class Suspicions {
     const { reporters, refusedBy } = suspicion;
     const { generation, incarnation } = suspicion.version;
     if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
-    if (refusedBy.length > 0) return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
+    // an address may refuse once and then fall silent. Nodes that only meet the silence must still confirm each other
+    const metSilence = !suspicion.refusedHere && reporters.includes(this.#self.id);
+    if (refusedBy.length > 0 && !metSilence)
+      return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
     return { kind: 'suspect', id, generation, incarnation, reporters };
   }
 
