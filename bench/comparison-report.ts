@@ -3,7 +3,7 @@ import { type Cell, type Comparison, figuresOf, ratioOf } from './comparison.js'
 import { summaryOf } from './comparison-summary.js';
 import type { Chart } from './harness/chart.js';
 import { type Report, type ResultFiles, table } from './harness/report.js';
-import { percentile, printed, printedRuns } from './harness/stats.js';
+import { median, printed, printedRuns } from './harness/stats.js';
 import { SYSTEMS } from './peers/registry.js';
 import { scalingSection } from './scaling.js';
 import { WORKLOADS } from './workloads/registry.js';
@@ -82,8 +82,8 @@ function chartOf(comparison: Comparison, workload: Workload): Chart {
     comparison.cells.some((cell) => cell.workload === name && cell.peer === system.name),
   );
   const value = (variant: string, system: string) => {
-    const median = percentile(figuresOf(cellOf(comparison, workload, variant, system), key), 0.5);
-    return Number.isFinite(median) ? median : null;
+    const middle = median(figuresOf(cellOf(comparison, workload, variant, system), key));
+    return Number.isFinite(middle) ? middle : null;
   };
   const names = variants.map((variant) => variant.name);
   const common = { title: workload.title, subtitle: title };

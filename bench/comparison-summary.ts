@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { type Cell, type Comparison, type ComparisonJob, figuresOf, ratioOf } from './comparison.js';
 import { type Chart, drawChart } from './harness/chart.js';
 import { table } from './harness/report.js';
-import { percentile, printed } from './harness/stats.js';
+import { median, printed } from './harness/stats.js';
 import { centrifugo, centrifugoHistory } from './peers/centrifugo.js';
 import { halod, halodOneCopy } from './peers/halod.js';
 import { nats } from './peers/nats.js';
@@ -81,7 +81,7 @@ function measuredRows({ cells }: Comparison) {
     return {
       title: row.own === halodOneCopy ? `${row.title}, --copies 1` : row.title,
       peer: row.other.title,
-      medians: [percentile(own, 0.5), percentile(other, 0.5)] as const,
+      medians: [median(own), median(other)] as const,
       ratio,
       lead: better === 'more' ? ratio : 1 / ratio,
       cells: both as Cell[],

@@ -3,7 +3,7 @@
  * machine affects all of them alike. A failed run is reported and counted, never silently repeated.
  */
 import type { Progress } from './harness/progress.js';
-import { percentile, printed } from './harness/stats.js';
+import { median, printed } from './harness/stats.js';
 import type { RunOutcome } from './harness/testbed.js';
 import { Testbed } from './harness/testbed.js';
 import type { ComparedSystem, Versions } from './peers/system.js';
@@ -43,10 +43,8 @@ export function figuresOf(cell: Cell | undefined, key: string): number[] {
 export function ratioOf(own: readonly number[], other: readonly number[]): number {
   // if a run has failed, nobody knows in which round, so compare the medians
   const ratios =
-    own.length === other.length
-      ? own.map((value, round) => value / other[round]!)
-      : [percentile(own, 0.5) / percentile(other, 0.5)];
-  return percentile(ratios.filter(Number.isFinite), 0.5);
+    own.length === other.length ? own.map((value, round) => value / other[round]!) : [median(own) / median(other)];
+  return median(ratios.filter(Number.isFinite));
 }
 
 export function jobsOf(workloads: readonly Workload[], systems: readonly ComparedSystem[]): ComparisonJob[] {

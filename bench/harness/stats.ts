@@ -10,6 +10,12 @@ export function percentile(values: ArrayLike<number>, share: number): number {
   return percentiles(values, share)[0]!;
 }
 
+/** Of a few runs. With an even number it is the mean of the middle two, because the lower one would favour low figures. */
+export function median(values: readonly number[]): number {
+  const sorted = Float64Array.from(values).sort();
+  return (sorted[Math.floor((sorted.length - 1) / 2)]! + sorted[Math.floor(sorted.length / 2)]!) / 2;
+}
+
 export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
@@ -29,6 +35,6 @@ export function printed(value: number): string {
 
 /** `median (smallest..largest)` of several runs. */
 export function printedRuns(values: readonly number[]): string {
-  const [min, median, max] = percentiles(values, 0, 0.5, 1).map(printed);
-  return min === max ? median! : `${median} (${min}..${max})`;
+  const [min, max] = percentiles(values, 0, 1).map(printed);
+  return min === max ? min! : `${printed(median(values))} (${min}..${max})`;
 }

@@ -15,5 +15,6 @@ test('figures are printed with a sensible number of digits', (t) => {
 test('several runs are printed as their median, with the range in parentheses', (t) => {
   t.is(printedRuns([3, 1, 2]), '2 (1..3)');
   t.is(printedRuns([2, 2]), '2');
+  t.is(printedRuns([4, 2]), '3 (2..4)');
   t.is(printedRuns([]), '–');
 });
