@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Command } from 'commander';
 import { originOf, run, wholeNumber } from '../harness/command.js';
 import { table } from '../harness/report.js';
-import { percentile, printed } from '../harness/stats.js';
+import { median, printed } from '../harness/stats.js';
 import { Testbed } from '../harness/testbed.js';
 import { halod, halodEarlier } from '../peers/halod.js';
 import { floodUntilWarm } from '../workloads/unicast.js';
@@ -51,12 +51,7 @@ await run<Options>(command, async ({ runs, seconds }) => {
       results.push(await measure(nodes, seconds));
       console.error(`${nodes} nodes, run ${i} of ${runs}: ${results.at(-1)!.map(printed).join(' and ')} µs`);
     }
-    const medians = [0, 1].map((side) =>
-      percentile(
-        results.map((both) => both[side]!),
-        0.5,
-      ),
-    );
+    const medians = [0, 1].map((side) => median(results.map((both) => both[side]!)));
     rows.push([nodes, ...medians, results.map(([now, earlier]) => (now! / earlier!).toFixed(2)).join(', ')]);
   }
   console.log(`${table(['nodes', 'µs a delivery', 'earlier', 'ratio in each run'], rows)}\n\n${originOf(command)}`);
