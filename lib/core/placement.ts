@@ -128,9 +128,8 @@ export class Placement {
   *#build(forecast?: Forecast): Steps<Table> {
     const members = this.#tableMembers(forecast);
     const key = JSON.stringify(members);
-    const limit = weightLimit(members.map(({ weight }) => weight));
-    const limited = members.map((member) => (member.weight > limit ? { ...member, weight: limit } : member));
-    const table = this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, limited, this.#cache));
+    const table =
+      this.#tables.get(key) ?? (yield* tableInSteps(this.#parameters, withLimitedWeights(members), this.#cache));
     this.#tables.delete(key);
     this.#tables.set(key, table);
     if (this.#tables.size > TABLES_KEPT) this.#tables.delete(this.#tables.keys().next().value!);
@@ -150,4 +149,9 @@ export class Placement {
     }
     return members;
   }
+}
+
+function withLimitedWeights(members: readonly TableMember[]): TableMember[] {
+  const limit = weightLimit(members.map(({ weight }) => weight));
+  return members.map((member) => (member.weight > limit ? { ...member, weight: limit } : member));
 }

@@ -4,7 +4,7 @@ import type { NodeId } from '../wire/ids.js';
 const SOURCES_PER_STEP = 100;
 
 export interface Renewal<Source, Item> {
-  /** Of visiting one source and sending its items, in the unit of `Slices`. */
+  /** The cost of visiting one source and sending its items, in the unit of `Slices`. */
   readonly cost: number;
   visit(source: Source, add: (to: NodeId, item: Item) => void): void;
   /** Gets the items of one step for one node, in that same step. */

@@ -15,8 +15,11 @@ export type Work = Iterator<number, void>;
 export const COST_PER_TURN = 2_000;
 /** With a clock, a slice also ends after this time. */
 export const SLICE_MS = 1;
-/** Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. */
-const COST_PER_SHARE = COST_PER_TURN / 4;
+/**
+ * Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. It is also
+ * the usual budget for work that starts at once.
+ */
+export const COST_PER_SHARE = COST_PER_TURN / 4;
 
 export class Slices {
   readonly #queue = new Deque<Work>();

@@ -6,6 +6,7 @@
 
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
+import { COST_PER_SHARE } from '../slices.js';
 import type { Table } from '../table/table.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
@@ -27,8 +28,6 @@ import { Takeover } from './takeover.js';
 /** While publishes wait for their answers, they are checked for timeouts this often. */
 const TIMEOUT_CHECK_MS = 50;
 const RETENTION_INTERVAL_MS = 1_000;
-/** A sweep that costs more (../slices.ts) continues in slices. */
-const SWEEP_AT_ONCE_COST = 500;
 /**
  * Publishes that need no other node are committed in groups of this size within a turn. If thousands waited for its end, the
  * garbage collector would copy them all, which costs a tenth of the time.
@@ -246,7 +245,7 @@ export class Channels {
     if (now >= this.#retentionAt) {
       this.#retentionAt = now + RETENTION_INTERVAL_MS;
       if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
-      this.#retention.sweep(now, RETENTION_INTERVAL_MS, SWEEP_AT_ONCE_COST);
+      this.#retention.sweep(now, RETENTION_INTERVAL_MS, COST_PER_SHARE);
       this.#eviction.tick(now);
       this.store.tick(now);
       this.#keyUpkeep.tick();

@@ -20,6 +20,7 @@ import type { RoutingMessage } from '../../wire/routing.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
+import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { Feed, LOCAL } from './feed.js';
 import type { FeedPorts } from './ports.js';
@@ -40,7 +41,6 @@ export const FEED_TIMES = {
 /** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
 const WAITING_COST = 0.2;
 const READER_COST = 10;
-const REVISIT_AT_ONCE_COST = 500;
 /** The cost of renewing or checking a lease. */
 export const LEASE_COST = 1;
 
@@ -220,7 +220,7 @@ export class Feeds {
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
     this.#tickedAt = now;
-    if (this.#toRevisit.size > 0) this.#revisitAll(REVISIT_AT_ONCE_COST);
+    if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
   }
 
   *#revisitInSteps(): Generator<number, void> {

@@ -216,9 +216,9 @@ export class Suspicions {
     const { reporters, refusedBy } = suspicion;
     const { generation, incarnation } = suspicion.version;
     if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
-    // an address may refuse once and then fall silent. Nodes that only meet the silence must still confirm each other
-    const metSilence = !suspicion.refusedHere && reporters.includes(this.#self.id);
-    if (refusedBy.length > 0 && !metSilence)
+    // an address may refuse once and then fall silent. Nodes whose probes only time out must still confirm the suspicion
+    const hasTimedOutHere = !suspicion.refusedHere && reporters.includes(this.#self.id);
+    if (refusedBy.length > 0 && !hasTimedOutHere)
       return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
     return { kind: 'suspect', id, generation, incarnation, reporters };
   }

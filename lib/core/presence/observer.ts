@@ -42,7 +42,7 @@ export class PresenceObserver {
    * Messages for the owners of lost slots. They wait for the repair, because the table may change several times. `prepared`: the
    * node that needs none, because it has followed the slot.
    */
-  readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId | undefined }[] = [];
+  readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId }[] = [];
   /** Those that were sent a moment ago, and may get lost with their link. */
   #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
   /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
@@ -132,10 +132,10 @@ export class PresenceObserver {
     const told = this.#giveUp(slot, now);
     const owner = this.#ports.ownerOf(slot);
     if (owner === undefined) return;
-    const prepared = this.#expectedOwners.has(owner) ? owner : undefined;
-    if (prepared === undefined || told.channels.length > 0) this.#toHandOver.push({ told, prepared });
+    if (!this.#expectedOwners.has(owner)) return void this.#toHandOver.push({ told });
+    if (told.channels.length > 0) this.#toHandOver.push({ told, prepared: owner });
     // the last `follow` may be older than the last events
-    for (const { channel, unconfirmed: subjects } of prepared === undefined ? [] : told.channels) {
+    for (const { channel, unconfirmed: subjects } of told.channels) {
       if (subjects.length > 0)
         this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
     }

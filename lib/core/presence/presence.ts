@@ -6,6 +6,7 @@ import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
+import { COST_PER_SHARE } from '../slices.js';
 import { isVisibleClient } from './census.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
@@ -18,9 +19,6 @@ import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
-
-/** In the unit of `Slices`. */
-const RENEW_AT_ONCE_COST = 500;
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -205,7 +203,7 @@ export class ChannelPresence {
     this.#queries.tick(now);
     if (now >= this.#renewAt) {
       this.#renewAt = now + PRESENCE_TIMES.renewMs;
-      this.#renew(RENEW_AT_ONCE_COST);
+      this.#renew(COST_PER_SHARE);
     }
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;

@@ -65,7 +65,7 @@ export class SessionMoves {
   #nextRoundAt = 0;
   /** The share of `perSecond` that the last round granted. */
   #pace: number = PACE.min;
-  /** The part of a move that the last round could not grant. Low rates consist of these. */
+  /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
   #fraction = 0;
   /** Since when this node has had more than its share of the clients, with no move under way. */
   #unevenSince = Number.POSITIVE_INFINITY;
@@ -152,12 +152,12 @@ export class SessionMoves {
   #isUneven(now: number): boolean {
     const { balance, sharesAddress } = this.#ports;
     const shares = balance.hasCrowds && !sharesAddress && this.isIdle ? balance.shares(false) : null;
-    if (shares === null || !shares.isFarAboveShare) this.#unevenSince = Number.POSITIVE_INFINITY;
-    else if (
-      this.#unevenSince > now ||
-      shares.total - this.#unevenTotal > Shares.toleranceAt(this.#ports.sessions().size)
-    )
-      [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
+    if (shares === null || !shares.isFarAboveShare) {
+      this.#unevenSince = Number.POSITIVE_INFINITY;
+      return false;
+    }
+    const hasGrown = shares.total - this.#unevenTotal > Shares.toleranceAt(this.#ports.sessions().size);
+    if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
     return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
   }
 

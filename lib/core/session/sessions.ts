@@ -29,10 +29,11 @@ export interface SessionsPorts extends SessionPorts {
 export const SESSION_TIMES = {
   /** How often waiting sessions are admitted. */
   admitMs: 20,
-  /** New URLs for the case that this node dies are sent to this many clients at a time, and looked up for at most so many. */
+  /** The most clients that get new fallback URLs in one step. */
   notifySessions: 100,
+  /** The most clients whose fallback URLs are checked in one step. */
   checkSessions: 500,
-  /** The pause between two such groups. */
+  /** The pause between two steps. */
   notifyMs: 25,
 } as const;
 

@@ -29,7 +29,7 @@ export interface Layout {
 export class LayoutCache {
   #candidates: CandidateLists | undefined;
   readonly #layouts = new Map<string, Layout>();
-  /** The lists serve one computation at a time. A caller that needs another one first takes this one to its end. */
+  /** The lists serve one computation at a time. A caller that needs another layout finishes this one first. */
   #computation: Steps<void> | null = null;
 
   /** `key` is a text that differs whenever `parameters` or `members` do, apart from who is live. */

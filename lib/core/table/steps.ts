@@ -5,7 +5,7 @@ export type Steps<T> = Generator<number, T>;
 
 /** A step looks at about this many entries, each a node in the list of a slot. */
 const ENTRIES_PER_STEP = 2_048;
-/** So many of them take a microsecond. */
+/** Looking at this many entries takes about a microsecond, the unit of cost. */
 export const ENTRIES_PER_COST = 16;
 
 /** Calls `visit` for one range of slots after the other. `entries`: how many it looks at for each slot. */

@@ -99,8 +99,8 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'after a partition, the owner does not learn what the other side has told the app',
     file: 'core/presence/observer',
-    find: 'this.#expectedOwners.has(owner) ? owner : undefined',
-    replace: 'owner',
+    find: 'if (!this.#expectedOwners.has(owner))',
+    replace: 'if (false)',
     rule: 'wrong picture',
     profile: 'trouble',
     runsMax: 40,
