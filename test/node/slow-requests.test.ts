@@ -1,6 +1,7 @@
 /** Requests that arrive slowly or never completely, at an HTTP server with short timeouts and a fake core. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import { Permissions } from '../../lib/core/access/permissions.js';
@@ -14,8 +15,10 @@ import { HttpListener } from '../../lib/node/http/http-listener.js';
 import { Quotas } from '../../lib/node/limits/quotas.js';
 import type { NodeContext } from '../../lib/node/node-context.js';
 import { Stats } from '../../lib/node/stats.js';
+import { Certificate } from '../../lib/node/tls/certificate.js';
 import { ClientBacklogs } from '../../lib/node/transports/backlog.js';
 import { TokenExpiry } from '../../lib/node/transports/token-expiry.js';
+import { Authority } from './certificates.js';
 import { until, within } from './running.js';
 
 interface TestServer {
@@ -25,7 +28,7 @@ interface TestServer {
   readonly publishes: AppendRequest[];
 }
 
-async function listen(t: ExecutionContext): Promise<TestServer> {
+async function listen(t: ExecutionContext, certificate: Certificate | null = null): Promise<TestServer> {
   const stats = new Stats();
   const listener = new HttpListener(stats, { headersMs: 150, requestMs: 150, checkMs: 20 });
   t.teardown(() => listener.close());
@@ -62,7 +65,7 @@ async function listen(t: ExecutionContext): Promise<TestServer> {
     requestFlush: () => {},
     wasStalled: () => false,
   } as unknown as NodeContext;
-  const port = Number(new URL(await listener.listen('127.0.0.1', 0)).port);
+  const port = Number(new URL(await listener.listen('127.0.0.1', 0, certificate)).port);
   await listener.endpoint.prepare(context, { accept: () => {} });
   listener.endpoint.serve();
   return { port, publishes, stats };
@@ -112,6 +115,19 @@ test('clients that send nothing or half a header, and never close, do not keep t
   clients[1]!.socket.write(REQUEST.slice(0, 40));
   await until(() => clients.every(({ text }) => text().includes('"timeout"')));
   await t.notThrowsAsync(until(() => server.stats.sockets === 0, 'the end of both connections at the node'));
+});
+
+test('the time limit for a header applies with TLS too', async (t) => {
+  const authority = await Authority.make(t);
+  const certificate = new Certificate(completeOptions(await authority.issue('node')), (text) => t.fail(text));
+  await certificate.open();
+  t.teardown(() => certificate.close());
+  const { port } = await listen(t, certificate);
+  const socket = connectTls({ port, host: '127.0.0.1', ca: await authority.readCertificate() });
+  t.teardown(() => socket.destroy());
+  socket.write(REQUEST.slice(0, 40));
+  const [answer] = await within(once(socket, 'data'), 'the answer');
+  t.regex(String(answer), /"code":"timeout"/);
 });
 
 test('the time limit for a request to arrive does not apply to its answer', async (t) => {

@@ -69,6 +69,12 @@ export class Authenticator {
     return this.#tokens !== null && !this.#appGate.authenticates;
   }
 
+  /** Whether every client may do what apps may do. */
+  get trustsEveryone(): boolean {
+    const { authenticates, authorizes } = this.#appGate;
+    return this.#keys.length === 0 && this.#tokens === null && !authenticates && !authorizes;
+  }
+
   isApiKey(bearer: string): boolean {
     if (bearer === '' || this.#keys.length === 0) return false;
     const given = Buffer.from(bearer);

@@ -68,7 +68,7 @@ export class Origins {
   /** @throws HalodError `forbidden` */
   check(request: RequestHead): void {
     const { host, origin } = request.headers;
-    if (!this.#allowsHost(request)) {
+    if (!this.allowsHost(request)) {
       this.#refuse(
         `this node does not accept the host name ${JSON.stringify(host)}; set the option advertise or origins (--origin)`,
       );
@@ -128,7 +128,7 @@ export class Origins {
    * Prevents DNS rebinding: a foreign site can point its own name at this machine, and its pages then have the same origin
    * as the node. But their requests still name the foreign host, and have no token, cookie or API key.
    */
-  #allowsHost({ url = '/', headers }: RequestHead): boolean {
+  allowsHost({ url = '/', headers }: RequestHead): boolean {
     if (this.#usesTokens || this.#usesCookies || headers.host === undefined) return true;
     if (headers.host === this.#allowedHost) return true;
     const host = hostOf(`http://${headers.host}`);

@@ -16,7 +16,7 @@ import { ClientSocket } from '../transports/client-socket.js';
 import type { UpgradeRequest } from '../transports/upgrade-request.js';
 import { WebSocketConnection } from '../transports/websocket.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals.js';
-import { LastAnswers } from './last-answers.js';
+import { LastAnswers, type OtherRequests } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
 import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
@@ -35,6 +35,7 @@ const MONITORING_PATHS = /^\/(?:livez|readyz|metrics)\b/;
 /** What the endpoint needs from the server that has the port. */
 export interface EndpointPorts {
   readonly keeper: SocketKeeper;
+  readonly otherRequests?: OtherRequests;
   /** False if the port cannot make room for another connection. */
   hasRoom(): boolean;
   /** @throws HalodError if the sender may not connect as a node */
@@ -50,7 +51,7 @@ interface EndpointParts {
 
 export class HttpEndpoint {
   /** Used when the node stops. */
-  readonly lastAnswers = new LastAnswers();
+  readonly lastAnswers: LastAnswers;
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
   readonly #clientSockets: WebSocketServer;
@@ -62,6 +63,7 @@ export class HttpEndpoint {
 
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
+    this.lastAnswers = new LastAnswers(ports.otherRequests);
     this.#clientSockets = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
       WebSocket: ClientSocket,
@@ -84,6 +86,11 @@ export class HttpEndpoint {
   ): Promise<void> {
     this.#parts = { context, links, sockets, router: new Router(context, scope, sockets, this.#ports.keeper) };
     await this.#parts.router.files.check();
+  }
+
+  /** Null until requests are answered. */
+  get context(): NodeContext | null {
+    return this.#earlyRequests === null ? this.#parts!.context : null;
   }
 
   /** Starts answering requests, beginning with those that have waited. */

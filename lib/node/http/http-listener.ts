@@ -1,6 +1,6 @@
 /** The node's own HTTP server. It closes connections that are idle, or that send a request too slowly. */
 import { createServer, type IncomingMessage, type Server } from 'node:http';
-import type { AddressInfo, Server as NetServer } from 'node:net';
+import { type AddressInfo, createServer as createNetServer, type Server as NetServer, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../wire/errors.js';
@@ -10,6 +10,7 @@ import type { Stats } from '../stats.js';
 import type { Certificate } from '../tls/certificate.js';
 import { TlsTerminator } from '../tls/terminator.js';
 import { HttpEndpoint } from './endpoint.js';
+import { FastPath } from './fast-path.js';
 import { endWithTimeout, rawError } from './respond.js';
 import { Sockets } from './sockets.js';
 
@@ -25,12 +26,16 @@ export interface RequestTimeouts {
 
 export const REQUEST_TIMEOUTS: RequestTimeouts = { headersMs: 10_000, requestMs: 30_000, checkMs: 5_000 };
 const SILENCE_TIMEOUT_MS = 120_000;
+const FAST_PATIENCE_MS = 1_000;
 const HEADERS_MAX = 100;
 const HEADER_BYTES_MAX = 16 * 1024;
 
 export class HttpListener {
   readonly #server: Server;
+  /** Accepts the connections. The HTTP server only gets those that `#fastPath` hands over. */
+  #netServer: NetServer = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
   readonly #sockets: Sockets;
+  readonly #fastPath: FastPath;
   readonly endpoint: HttpEndpoint;
   #tls: TlsTerminator | null = null;
   /** Requests that wait until the port is closed; null unless it is being closed. */
@@ -43,14 +48,22 @@ export class HttpListener {
       connectionsCheckingInterval: timeouts.checkMs,
       keepAliveTimeout: timeouts.idleMs,
       maxHeaderSize: HEADER_BYTES_MAX,
-      noDelay: true,
     });
     // closes connections that do not read an answer, or send nothing; streams and polls have their own timeouts
     this.#server.timeout = SILENCE_TIMEOUT_MS;
     this.#server.maxHeadersCount = HEADERS_MAX;
-    this.#sockets = new Sockets(this.#server, stats);
+    this.#sockets = new Sockets(stats);
+    this.#fastPath = new FastPath({
+      keeper: this.#sockets,
+      idleMs: this.#server.keepAliveTimeout,
+      patienceMs: Math.min(FAST_PATIENCE_MS, timeouts.checkMs),
+      context: () => (this.#delayed === null ? this.endpoint.context : null),
+      onUpgrade: (request, socket, head) => this.endpoint.onUpgrade(request, socket, head),
+      handOver: (socket) => this.#server.emit('connection', socket),
+    });
     this.endpoint = new HttpEndpoint({
       keeper: this.#sockets,
+      otherRequests: this.#fastPath,
       hasRoom: () => true,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
@@ -65,14 +78,18 @@ export class HttpListener {
   /** Resolves with the listener's URL. Rejects if the port is taken. */
   listen(host: string, port: number, certificate: Certificate | null = null): Promise<string> {
     if (certificate !== null) {
-      this.#tls = new TlsTerminator(certificate, (socket) => this.#server.emit('connection', socket));
+      this.#tls = new TlsTerminator(certificate, (socket) => this.#accept(socket));
+      this.#netServer = this.#tls.server;
     }
+    avoidSocketClasses();
     const server = this.#netServer;
     return new Promise((resolve, reject) => {
       server.once('error', reject);
       // exclusive, because with `--workers` each process needs a port of its own
       server.listen({ port, host: bareAddress(host), exclusive: true, backlog: LIMITS.listenBacklog }, () => {
         server.off('error', reject);
+        // only from this event on does the HTTP server check its time limits
+        this.#server.emit('listening');
         resolve(listenUrl(host, (server.address() as AddressInfo).port, certificate !== null));
       });
     });
@@ -83,9 +100,14 @@ export class HttpListener {
     this.#netServer.emit('connection', socket);
   }
 
-  /** The server that accepts connections. With TLS it is a separate one in front of the HTTP server. */
-  get #netServer(): NetServer {
-    return this.#tls?.server ?? this.#server;
+  #accept(socket: Socket): void {
+    this.#sockets.add(socket);
+    this.#fastPath.accept(socket);
+  }
+
+  #closeIdle(): void {
+    this.#server.closeIdleConnections();
+    this.#fastPath.closeIdle();
   }
 
   /**
@@ -102,6 +124,7 @@ export class HttpListener {
     server.on('connection', count);
     for (let before = -1; accepted > before && accepted < LIMITS.listenBacklog; await nextTurn()) before = accepted;
     server.off('connection', count).close();
+    this.#closeIdle();
     this.#delayed = null;
     for (const handle of delayed) handle();
   }
@@ -110,7 +133,8 @@ export class HttpListener {
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#netServer.close(() => resolve());
-      this.#server.closeIdleConnections();
+      this.#closeIdle();
+      this.#server.close();
       // give the last bytes time to arrive
       setTimeout(() => this.destroySockets(), 100).unref();
     });
@@ -120,6 +144,14 @@ export class HttpListener {
     this.#tls?.destroyHandshakes();
     this.#sockets.destroyAll();
   }
+}
+
+/**
+ * Node's `Socket` spreads its options and then adds fields. For that, the V8 of Node 20 creates new classes each time, which takes a
+ * tenth of a connection's cost, until it has seen options of many shapes. So it is shown some.
+ */
+function avoidSocketClasses(): void {
+  for (let shape = 0; shape < 24; shape++) new Socket({ [`shape${shape}`]: true });
 }
 
 /** `_httpMessage` is the response that the connection is sending. It is internal to Node, whose own error handler uses it too. */

@@ -6,7 +6,7 @@ import type { ServerResponse } from 'node:http';
 import { type BatchPorts, publishInSteps } from '../../core/session/publish-batch.js';
 import { COST_PER_TURN } from '../../core/slices.js';
 import type { PublishOutcome } from '../../wire/client.js';
-import { readPublishBody } from '../../wire/codec-client.js';
+import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { ID_BYTES } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
@@ -37,26 +37,37 @@ export async function publish(
   const mayPublish = (channel: string): boolean => context.core.permissions.mayPublish(access, channel);
   const { publishHook } = context;
   const checked = publishHook.appliesTo(access) ? await publishHook.check(access, items, mayPublish) : items;
+  storePublishes({ single, items: checked }, access, context, (answer) =>
+    answer instanceof HalodError ? sendError(response, answer) : sendJson(response, 200, answer),
+  );
+}
+
+/** `onAnswer` gets the JSON of the answer, or the error if a single message has failed. */
+export function storePublishes(
+  { single, items }: PublishCall,
+  access: Access,
+  context: NodeContext,
+  onAnswer: (answer: string | HalodError) => void,
+): void {
   const ports: BatchPorts = {
     user: access.user,
     grants: access.grants,
-    mayPublish,
+    mayPublish: (channel) => context.core.permissions.mayPublish(access, channel),
     publish: (request, now) => context.core.publish(request, now),
     newId: () => context.random.name(ID_BYTES),
     refusalOf: (error) => context.boundary.handleError(error),
-    onAnswered: (outcomes) => answer(response, single, outcomes, context.stats),
+    onAnswered: (outcomes) => onAnswer(answerOf(single, outcomes, context.stats)),
   };
   context.core.slices.start(
-    publishInSteps(checked, ports, () => context.now()),
+    publishInSteps(items, ports, () => context.now()),
     COST_PER_TURN,
   );
   context.requestFlush();
 }
 
-function answer(response: ServerResponse, single: boolean, outcomes: readonly PublishOutcome[], stats: Stats): void {
+function answerOf(single: boolean, outcomes: readonly PublishOutcome[], stats: Stats): string | HalodError {
   for (const outcome of outcomes) if ('error' in outcome) stats.publishesRefused++;
-  const [first] = outcomes;
-  if (!single) sendJson(response, 200, `{"results":${JSON.stringify(outcomes)}}`);
-  else if ('error' in first!) sendError(response, new HalodError(first.error.code, first.error.message));
-  else sendJson(response, 200, JSON.stringify(first));
+  if (!single) return `{"results":${JSON.stringify(outcomes)}}`;
+  const first = outcomes[0]!;
+  return 'error' in first ? new HalodError(first.error.code, first.error.message) : JSON.stringify(first);
 }

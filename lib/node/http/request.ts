@@ -1,7 +1,7 @@
 /** Reads the parts of an HTTP request: path, query, credentials, and the body up to a limit. */
 
 import { isUtf8 } from 'node:buffer';
-import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { decodeWhole } from '../../config/text.js';
 import { rateError } from '../../core/session/request-costs.js';
 import { isStartWord, startWithLast } from '../../wire/after.js';
@@ -131,7 +131,7 @@ export function isSet(query: URLSearchParams, name: string): boolean {
 }
 
 /** The content length; 0 if the body comes in chunks. */
-export function announcedBytes({ headers }: IncomingMessage): number {
+export function announcedBytes({ headers }: Pick<IncomingMessage, 'headers'>): number {
   return Number(headers['content-length'] ?? 0);
 }
 
@@ -140,13 +140,8 @@ export function announcedBytes({ headers }: IncomingMessage): number {
  * @throws HalodError `too-large`, `too-many`, `unsupported-media-type`
  */
 export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []): Promise<string> {
-  const { headers } = request;
-  checkMediaType(headers['content-type']);
-  if ((headers['content-encoding'] ?? 'identity').toLowerCase() !== 'identity') {
-    throw new HalodError('unsupported-media-type', 'the body must not be compressed; send it without Content-Encoding');
-  }
+  checkBodyHeaders(request.headers);
   const announced = announcedBytes(request);
-  if (announced > LIMITS.clientFrameBytesMax) throw tooLarge();
   return new Promise((resolve, reject) => {
     // most bodies arrive in one chunk, which needs neither an array nor a copy
     let first: Buffer | null = null;
@@ -164,8 +159,7 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
     const onEnd = (): void => {
       const body = first === null ? Buffer.alloc(0) : more === null ? first : Buffer.concat([first, ...more]);
       try {
-        // a body that was read from a file may begin with a byte order mark, or be UTF-16
-        resolve(body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeWhole(body));
+        resolve(bodyText(body));
       } catch {
         reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
       }
@@ -182,6 +176,20 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
   });
 }
 
+/** @throws HalodError `too-large`, `unsupported-media-type` */
+export function checkBodyHeaders(headers: IncomingHttpHeaders): void {
+  checkMediaType(headers['content-type']);
+  if ((headers['content-encoding'] ?? 'identity').toLowerCase() !== 'identity') {
+    throw new HalodError('unsupported-media-type', 'the body must not be compressed; send it without Content-Encoding');
+  }
+  if (announcedBytes({ headers }) > LIMITS.clientFrameBytesMax) throw tooLarge();
+}
+
+/** A body that was read from a file may begin with a byte order mark, or be UTF-16. @throws if it is not text */
+export function bodyText(body: Buffer): string {
+  return body[0] === OPEN_BRACE && body[1] !== 0 && isUtf8(body) ? body.toString() : decodeWhole(body);
+}
+
 /** @throws HalodError `bad-json`, `bad-request`, `too-large` */
 export function parseObject(body: string): Record<string, unknown> {
   const value = parseJson(body);
@@ -194,7 +202,7 @@ export function parseObject(body: string): Record<string, unknown> {
  * their origin.
  */
 function checkMediaType(header: string | undefined): void {
-  if (header === undefined) return;
+  if (header === undefined || header === 'application/json') return;
   const type = header.split(';', 1)[0]!.trim().toLowerCase();
   if (type === 'application/json' || type.endsWith('+json') || type === 'application/x-www-form-urlencoded') return;
   throw new HalodError('unsupported-media-type', 'the body must be JSON; set Content-Type: application/json');

@@ -19,21 +19,31 @@ export function sendJson(response: ServerResponse, status: number, json: string)
 }
 
 function writeJsonHead(response: ServerResponse, status: number, json: string): ServerResponse {
-  return response.writeHead(status, {
+  return response.writeHead(status, jsonHeaders(json));
+}
+
+export function jsonHeaders(json: string): Record<string, string | number> {
+  return {
     'content-type': 'application/json; charset=utf-8',
     'content-length': Buffer.byteLength(json),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
-  });
+  };
+}
+
+export function errorHeaders(error: HalodError): Record<string, string> {
+  const headers: Record<string, string> = {};
+  // `order` means that an earlier message is missing, which the client can send without waiting
+  if (error.retry && error.code !== 'order') headers['retry-after'] = '1';
+  if (error.status === 401) headers['www-authenticate'] = 'Bearer';
+  return headers;
 }
 
 export function sendError(response: ServerResponse, error: HalodError): void {
   // an answer that has begun can only be aborted
   if (response.headersSent) return void response.destroy();
   if (refuseWithEvent(response, error)) return;
-  // `order` means that an earlier message is missing, which the client can send without waiting
-  if (error.retry && error.code !== 'order') response.setHeader('retry-after', '1');
-  if (error.status === 401) response.setHeader('www-authenticate', 'Bearer');
+  for (const [name, value] of Object.entries(errorHeaders(error))) response.setHeader(name, value);
   sendJson(response, error.status, errorJson(error));
 }
 

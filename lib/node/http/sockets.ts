@@ -3,7 +3,7 @@
  * reserve is left for other nodes, the app and monitoring. Any other connection may use that reserve too, but only until it is
  * needed: then the one whose last request is the oldest is closed.
  */
-import type { Server, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { connectionLimits, descriptorLimit } from '../limits/descriptors.js';
 import type { Stats } from '../stats.js';
@@ -12,22 +12,27 @@ export class Sockets {
   readonly #open = new Set<Socket>();
   /** The connections that are not kept, in the order in which they would be closed. */
   readonly #spare = new Set<Socket>();
+  readonly #stats: Pick<Stats, 'sockets'>;
+  readonly #max = connectionLimits(descriptorLimit()).connections;
+  readonly #onClose: (this: Socket) => void;
 
-  constructor(server: Server, stats: Pick<Stats, 'sockets'>, max = connectionLimits(descriptorLimit()).connections) {
+  constructor(stats: Pick<Stats, 'sockets'>) {
+    this.#stats = stats;
     const [open, spare] = [this.#open, this.#spare];
     // one function for all sockets, because a closure for each would cost memory
-    function onClose(this: Socket): void {
+    this.#onClose = function () {
       open.delete(this);
       spare.delete(this);
       stats.sockets = open.size;
-    }
-    server.on('connection', (socket) => {
-      open.add(socket);
-      spare.add(socket);
-      stats.sockets = open.size;
-      socket.on('close', onClose);
-      if (open.size > max) this.#closeOldestSpare();
-    });
+    };
+  }
+
+  add(socket: Socket): void {
+    this.#open.add(socket);
+    this.#spare.add(socket);
+    this.#stats.sockets = this.#open.size;
+    socket.on('close', this.#onClose);
+    if (this.#open.size > this.#max) this.#closeOldestSpare();
   }
 
   /** The connection serves a reader, another node or the app, and is not closed to make room. */

@@ -99,6 +99,11 @@ export class Quotas {
     return quota;
   }
 
+  /** Whether the address of the request has limits. */
+  limitsAddressOf(request: Pick<IncomingMessage, 'socket' | 'headers'>): boolean {
+    return this.#clientAddresses.of(request) !== '';
+  }
+
   /** Calls `handle` when there is time for the request: now, or in a later turn of the event loop. */
   runInTurn(request: IncomingMessage, handle: () => void): void {
     this.turnBudget.run(this.#clientAddresses.of(request), handle);

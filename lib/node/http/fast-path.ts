@@ -1,0 +1,222 @@
+/**
+ * Serves the two most frequent requests (simple-http.ts) without `node:http`, whose streams and events cost more than storing a
+ * message does: publishes of apps, and upgrades. Every connection starts here. With the first other request, or a publish that would
+ * be refused, it goes to `node:http` for good, with all bytes that have not been handled.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
+import { plainError } from '../../wire/error-meanings.js';
+import type { HalodError } from '../../wire/errors.js';
+import type { Access } from '../auth/authenticator.js';
+import type { NodeContext } from '../node-context.js';
+import { storePublishes } from './publish.js';
+import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom } from './request.js';
+import { endWithTimeout } from './respond.js';
+import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
+import type { SocketKeeper } from './sockets.js';
+
+/** Like `node:http`, a connection stays open a little longer than its answers say, for a request that is on its way. */
+const IDLE_EXTRA_MS = 1_000;
+const NO_QUERY = new URLSearchParams();
+
+export interface FastPathPorts {
+  readonly keeper: SocketKeeper;
+  /** How long a connection may be idle between two requests. */
+  readonly idleMs: number;
+  /** How long to wait for the first bytes, or for the rest of a body. Then the time limits of `node:http` begin. */
+  readonly patienceMs: number;
+  /** Null until the node answers requests. */
+  context(): NodeContext | null;
+  onUpgrade(request: IncomingMessage, socket: Socket, rest: Buffer): void;
+  /** Gives the connection to `node:http`. */
+  handOver(socket: Socket): void;
+}
+
+export class FastPath {
+  readonly ports: FastPathPorts;
+  readonly connections = new Set<FastConnection>();
+  /** The node stops, so each answer closes its connection. */
+  closesAfterAnswers = false;
+
+  constructor(ports: FastPathPorts) {
+    this.ports = ports;
+  }
+
+  accept(socket: Socket): void {
+    this.connections.add(new FastConnection(socket, this));
+  }
+
+  get hasUnanswered(): boolean {
+    return [...this.connections].some(({ state }) => state === 'reading' || state === 'storing');
+  }
+
+  /** `timeout` says that the request may have had its effect. */
+  timeOutUnanswered(): void {
+    for (const connection of this.connections) connection.answer(plainError('timeout'));
+  }
+
+  closeIdle(): void {
+    for (const { state, socket } of this.connections) if (state === 'idle') socket.destroy();
+  }
+}
+
+/** A publish whose body is arriving. */
+interface Arriving {
+  readonly bodyStart: number;
+  readonly bodyEnd: number;
+  readonly access: Access;
+  readonly chunks: Buffer[];
+  bytes: number;
+  /** Only set if the request takes more than one chunk. */
+  timer: NodeJS.Timeout | undefined;
+}
+
+class FastConnection {
+  readonly socket: Socket;
+  state: 'new' | 'reading' | 'storing' | 'idle' | 'gone' = 'new';
+  readonly #parent: FastPath;
+  #arriving: Arriving | null = null;
+  #isLocal: boolean | undefined;
+
+  constructor(socket: Socket, parent: FastPath) {
+    this.socket = socket;
+    this.#parent = parent;
+    socket.on('data', this.#onData).on('timeout', this.#onTimeout).on('close', this.#forget);
+    socket.on('end', end).on('error', destroy).setTimeout(parent.ports.patienceMs);
+  }
+
+  readonly #onData = (chunk: Buffer): void => {
+    if (this.state === 'gone') return;
+    // the client has not waited for the answer, so `node:http` continues after it
+    if (this.state === 'storing') return this.socket.pause().unshift(chunk);
+    const context = this.#parent.ports.context();
+    // `node:http` limits the memory for answers that a client does not read
+    if (context === null || this.socket.writableLength > 0) return this.#handOver(chunk);
+    if (this.#arriving !== null) return this.#receive(this.#arriving, chunk, context);
+    const head = readSimpleHead(chunk);
+    if (head?.kind === 'upgrade') return this.#upgrade(head, chunk);
+    const access = head === null ? null : this.#admit(head, context);
+    if (head === null || access === null) return this.#handOver(chunk);
+    if (this.state === 'new') this.socket.setTimeout(this.#parent.ports.idleMs + IDLE_EXTRA_MS);
+    this.state = 'reading';
+    const bodyEnd = head.length + announcedBytes(head);
+    this.#arriving = { bodyStart: head.length, bodyEnd, access, chunks: [], bytes: 0, timer: undefined };
+    this.#receive(this.#arriving, chunk, context);
+  };
+
+  #receive(arriving: Arriving, chunk: Buffer, context: NodeContext): void {
+    arriving.chunks.push(chunk);
+    arriving.bytes += chunk.length;
+    if (arriving.bytes >= arriving.bodyEnd) this.#store(arriving, context);
+    else arriving.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.patienceMs);
+  }
+
+  /** Null unless the sender is an app for which there is nothing to count, to check or to ask. */
+  #admit(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
+    const { socket } = this;
+    const { headers } = head;
+    if (headers.origin !== undefined) return null;
+    try {
+      checkBodyHeaders(headers);
+      const credentials = credentialsFrom(head, NO_QUERY);
+      if (authenticator.trustsEveryone) {
+        if (headers['x-forwarded-for'] !== undefined) return null;
+        this.#isLocal ??= !quotas.limitsAddressOf({ socket, headers });
+        if (!this.#isLocal || !origins.allowsHost(head)) return null;
+      } else if (authenticator.isApiKey(credentials.bearer)) this.#parent.ports.keeper.keep(socket);
+      else return null;
+      const access = authenticator.authenticate(credentials) as Access;
+      return publishHook.appliesTo(access) ? null : access;
+    } catch {
+      return null;
+    }
+  }
+
+  #store({ bodyStart, bodyEnd, access, chunks, bytes, timer }: Arriving, context: NodeContext): void {
+    // if the process was suspended for long, the request may be too old to handle
+    if (context.wasStalled()) return void this.socket.destroy();
+    // with more bytes, the client has not waited for the answer
+    const call = bytes === bodyEnd ? tryRead(joined(chunks).subarray(bodyStart)) : null;
+    if (call === null) return this.#handOver();
+    clearTimeout(timer);
+    this.#arriving = null;
+    this.state = 'storing';
+    context.stats.httpRequests++;
+    context.stats.publishesHttp += call.items.length;
+    try {
+      storePublishes(call, access, context, this.answer);
+    } catch (error) {
+      this.answer(context.boundary.handleError(error));
+    }
+  }
+
+  readonly answer = (answer: string | HalodError): void => {
+    if (this.state !== 'storing' && this.state !== 'reading') return;
+    const { socket } = this;
+    const { ports, closesAfterAnswers } = this.#parent;
+    ports.keeper.release(socket);
+    if (closesAfterAnswers || !socket.writable) {
+      this.#forget();
+      return socket.writable ? endWithTimeout(socket.resume(), publishAnswer(answer, null)) : undefined;
+    }
+    this.state = 'idle';
+    socket.write(publishAnswer(answer, ports.idleMs));
+    if (socket.isPaused()) this.#handOver();
+  };
+
+  readonly #onTimeout = (): void => {
+    if (this.state === 'new') this.#handOver();
+    else if (this.state === 'idle') this.socket.destroy();
+  };
+
+  #upgrade(head: SimpleHead, chunk: Buffer): void {
+    const { socket } = this;
+    this.#letGo();
+    // as `node:http` does, so that the next listener for data starts the flow again
+    (socket as { readableFlowing: boolean | null }).readableFlowing = null;
+    this.#parent.ports.onUpgrade(upgradeRequestOf(head, socket), socket, chunk.subarray(head.length));
+  }
+
+  #handOver(...newChunks: Buffer[]): void {
+    const { socket } = this;
+    const unread = joined([...(this.#arriving?.chunks ?? []), ...newChunks]);
+    this.#letGo();
+    this.#parent.ports.handOver(socket);
+    socket.resume();
+    if (unread.length > 0) socket.unshift(unread);
+  }
+
+  #letGo(): void {
+    this.#forget();
+    this.socket.off('data', this.#onData).off('timeout', this.#onTimeout).off('close', this.#forget);
+    this.socket.off('end', end).off('error', destroy);
+  }
+
+  readonly #forget = (): void => {
+    clearTimeout(this.#arriving?.timer);
+    this.#arriving = null;
+    this.state = 'gone';
+    this.#parent.connections.delete(this);
+  };
+}
+
+function tryRead(body: Buffer): PublishCall | null {
+  try {
+    return readPublishBody(bodyText(body));
+  } catch {
+    return null;
+  }
+}
+
+function joined(chunks: readonly Buffer[]): Buffer {
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
+}
+
+function end(this: Socket): void {
+  this.end();
+}
+
+function destroy(this: Socket): void {
+  this.destroy();
+}

@@ -1,0 +1,94 @@
+/**
+ * Reads the two simple requests of the fast path (fast-path.ts), a publish and an upgrade to a WebSocket, and writes the answer to a
+ * publish. It only recognises one strict form of each, and refuses nothing: `node:http` gets whatever it does not recognise.
+ */
+import { type IncomingHttpHeaders, IncomingMessage, STATUS_CODES } from 'node:http';
+import type { Socket } from 'node:net';
+import { HalodError } from '../../wire/errors.js';
+import { errorHeaders, errorJson, jsonHeaders } from './respond.js';
+
+/** Both limits are below those of the server. */
+const HEAD_BYTES_MAX = 8_192;
+const HEADERS_MAX = 50;
+const REQUEST_LINE = /^(?:POST (\/v1\/publish)|GET (\/[\w!$%&'()*+,./:=?@~-]*)) HTTP\/1\.1\r\n/;
+/** A header, or the empty line after the last one. */
+const HEADER_LINE = /(?:([A-Za-z][A-Za-z\d-]*): ([!-~](?:[ -~]*[!-~])?))?\r\n/y;
+/** `node:http` treats these in a special way. */
+const SPECIAL_HEADERS: ReadonlySet<string> = new Set(['expect', 'proxy-connection', 'set-cookie', 'transfer-encoding']);
+
+export interface SimpleHead {
+  readonly kind: 'publish' | 'upgrade';
+  readonly url: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly rawHeaders: string[];
+  /** Where the body begins. */
+  readonly length: number;
+}
+
+/** Null unless the bytes begin with the whole head of a simple request. */
+export function readSimpleHead(bytes: Buffer): SimpleHead | null {
+  const text = bytes.toString('latin1', 0, HEAD_BYTES_MAX);
+  const requestLine = REQUEST_LINE.exec(text);
+  if (requestLine === null) return null;
+  const headers: IncomingHttpHeaders = {};
+  const rawHeaders: string[] = [];
+  HEADER_LINE.lastIndex = requestLine[0].length;
+  for (let line = HEADER_LINE.exec(text); line?.[1] !== undefined; line = HEADER_LINE.exec(text)) {
+    const name = line[1].toLowerCase();
+    if (headers[name] !== undefined || SPECIAL_HEADERS.has(name)) return null;
+    headers[name] = line[2]!;
+    if (rawHeaders.push(line[1], line[2]!) > 2 * HEADERS_MAX) return null;
+  }
+  // a line that does not match resets it
+  const length = HEADER_LINE.lastIndex;
+  if (length === 0 || headers.host === undefined) return null;
+  const { 1: publishUrl, 2: otherUrl } = requestLine;
+  if (publishUrl !== undefined)
+    return isPublish(headers) ? { kind: 'publish', url: publishUrl, headers, rawHeaders, length } : null;
+  return isUpgrade(headers) ? { kind: 'upgrade', url: otherUrl!, headers, rawHeaders, length } : null;
+}
+
+/** It has a body of a known length, and its connection stays open. */
+function isPublish({ connection, upgrade, 'content-length': length = '' }: IncomingHttpHeaders): boolean {
+  const staysOpen = connection === undefined || connection.toLowerCase() === 'keep-alive';
+  return staysOpen && upgrade === undefined && /^[1-9]\d{0,8}$/.test(length);
+}
+
+function isUpgrade({ connection = '', upgrade, 'content-length': length }: IncomingHttpHeaders): boolean {
+  return upgrade === 'websocket' && length === undefined && /^(?:keep-alive, )?upgrade$/i.test(connection);
+}
+
+/** The request that `node:http` would pass to its `upgrade` event. */
+export function upgradeRequestOf({ url, headers, rawHeaders }: SimpleHead, socket: Socket): IncomingMessage {
+  const request = new IncomingMessage(socket) as IncomingMessage & { upgrade: boolean };
+  request.method = 'GET';
+  request.url = url;
+  request.httpVersion = '1.1';
+  request.httpVersionMajor = 1;
+  request.httpVersionMinor = 1;
+  request.headers = headers;
+  request.rawHeaders = rawHeaders;
+  request.upgrade = true;
+  request.complete = true;
+  request.push(null);
+  return request;
+}
+
+/** The same text as `node:http` would send. `idleMs` is how long the connection stays open, or null if this answer closes it. */
+export function publishAnswer(answer: string | HalodError, idleMs: number | null): string {
+  const isError = answer instanceof HalodError;
+  const [status, json] = isError ? [answer.status, errorJson(answer)] : [200, answer];
+  const headers = isError ? { ...errorHeaders(answer), ...jsonHeaders(json) } : jsonHeaders(json);
+  let head = `HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n`;
+  for (const name in headers) head += `${name}: ${headers[name]}\r\n`;
+  const connection = idleMs === null ? 'close' : `keep-alive\r\nKeep-Alive: timeout=${Math.floor(idleMs / 1_000)}`;
+  return `${head}Date: ${date()}\r\nConnection: ${connection}\r\n\r\n${json}`;
+}
+
+let lastDate = { second: 0, text: '' };
+
+function date(): string {
+  const second = Math.floor(Date.now() / 1_000);
+  if (second !== lastDate.second) lastDate = { second, text: new Date(second * 1_000).toUTCString() };
+  return lastDate.text;
+}
