@@ -46,8 +46,12 @@ export class ScaleBed {
   }
 
   /** Runs a module that calls `exposeToParent` in a process of its own, until the run ends. */
-  async startRemote<T extends object>(module: URL, setup: unknown): Promise<RemoteProcess<T>> {
-    const remote = await startRemote<T>(module, setup);
+  async startRemote<T extends object>(
+    module: URL,
+    setup: unknown,
+    prefix?: readonly string[],
+  ): Promise<RemoteProcess<T>> {
+    const remote = await startRemote<T>(module, setup, prefix);
     this.#remotes.push(remote);
     return remote;
   }
@@ -66,7 +70,9 @@ export class ScaleBed {
 
   /** Measures `work`, which resolves with the number of units that it has done. */
   async measure(work: () => Promise<number>): Promise<Measurement> {
-    const remote = await this.startRemote<SteadyLoad>(new URL('steady-load.js', import.meta.url), this.cluster.urls);
+    // Linux shares the cores among sessions first, so in this one the load would wait behind the readers of a room
+    const module = new URL('steady-load.js', import.meta.url);
+    const remote = await this.startRemote<SteadyLoad>(module, this.cluster.urls, ['setsid']);
     const load = remote.object;
     await load.start();
     // the first messages run code that is not compiled yet
