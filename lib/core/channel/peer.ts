@@ -12,6 +12,14 @@ import type { WaitingPublish } from './waiting-publish.js';
 
 /** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
+/** It also waits while a confirmation takes this much longer than the fastest did, because the peer has not caught up. */
+const OVERDUE_MS = 2;
+
+/** After a late confirmation, the backlog rests for `factor` times the delay, up to `msMax`. */
+export interface BacklogRest {
+  readonly factor: number;
+  readonly msMax: number;
+}
 
 /** The number of a log's last entry in a push. */
 export interface LastEntry {
@@ -25,6 +33,7 @@ export interface Batch {
   readonly bytes: number;
   /** How many of them are from the backlog. */
   readonly backlogBytes: number;
+  readonly rest: BacklogRest | null;
   readonly sentAt: number;
   readonly lastEntries: readonly LastEntry[];
   /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
@@ -45,6 +54,8 @@ export class Peer implements Replica {
   readonly #backlog = new Set<SlotState>();
   #backlogAt = 0;
   #backlogInFlight = 0;
+  /** The shortest time from a push to its confirmation on this link. */
+  #fastestMs = Number.POSITIVE_INFINITY;
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
   #delegated: WaitingPublish[] = [];
@@ -145,8 +156,16 @@ export class Peer implements Replica {
 
   /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
   get backlogAt(): number {
-    const mustWait = this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0;
-    return !this.#isUp || this.#backlog.size === 0 || mustWait ? Number.POSITIVE_INFINITY : this.#backlogAt;
+    if (!this.#isUp || this.#backlog.size === 0) return Number.POSITIVE_INFINITY;
+    const mustWait =
+      this.#backlogInFlight >= BACKLOG_WINDOW_BYTES || this.windowBytes <= 0 || this.#isOverdueAtNextStep;
+    return mustWait ? Number.POSITIVE_INFINITY : this.#backlogAt;
+  }
+
+  get #isOverdueAtNextStep(): boolean {
+    if (this.#backlogInFlight === 0) return false;
+    const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;
+    return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + OVERDUE_MS;
   }
 
   /** The slots of the backlog, the oldest first. */
@@ -180,15 +199,23 @@ export class Peer implements Replica {
   }
 
   /** Removes and returns the batches up to this number, which the peer has confirmed. */
-  takeConfirmed(number: number): Batch[] {
+  takeConfirmed(number: number, now: number): Batch[] {
     const batches: Batch[] = [];
     while ((this.#inFlight.peek()?.number ?? Number.POSITIVE_INFINITY) <= number) {
       const batch = this.#inFlight.shift()!;
       this.#bytesInFlight -= batch.bytes;
       this.#backlogInFlight -= batch.backlogBytes;
+      this.#onRoundTrip(batch, now);
       batches.push(batch);
     }
     return batches;
+  }
+
+  #onRoundTrip({ sentAt, rest }: Batch, now: number): void {
+    this.#fastestMs = Math.min(this.#fastestMs, now - sentAt);
+    if (rest === null) return;
+    const delayMs = now - sentAt - this.#fastestMs;
+    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * rest.factor, rest.msMax));
   }
 
   // other messages to send
@@ -240,5 +267,6 @@ export class Peer implements Replica {
     this.#bytesInFlight = 0;
     this.#backlog.clear();
     this.#backlogInFlight = 0;
+    this.#fastestMs = Number.POSITIVE_INFINITY;
   }
 }

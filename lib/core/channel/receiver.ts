@@ -175,7 +175,7 @@ export class Receiver {
   /** The peer has stored all batches up to this one, except for the slots of the logs in `refused`. */
   onConfirm(peer: Peer, batch: number, refused: readonly HeldLog[], now: number): void {
     const refusedSlots = new Set(refused.map(({ slot }) => slot));
-    for (const { lastEntries, delegated } of peer.takeConfirmed(batch)) {
+    for (const { lastEntries, delegated } of peer.takeConfirmed(batch, now)) {
       for (const { progress, s } of lastEntries) {
         if (refusedSlots.has(progress.log.slot.number)) continue;
         progress.onConfirmed(s);

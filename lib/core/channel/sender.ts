@@ -8,7 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
 import type { ReplicaProgress, SlotLog } from './log.js';
-import type { LastEntry, Peer } from './peer.js';
+import type { BacklogRest, LastEntry, Peer } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
@@ -19,13 +19,16 @@ import type { WaitingPublish } from './waiting-publish.js';
 const ASK_ABOVE_ENTRIES = 16;
 
 /** Looking at a slot of the backlog takes as long as sending this many bytes. */
-const SLOT_BYTES = 256;
+const SLOT_BYTES = 1_024;
 /**
  * The rest after a step of the backlog. A joining node gets steps from all others, and nothing is at risk while it waits, so
  * for it the rest is longer with each of them.
  */
 const BACKLOG_REST_MS = 1;
 const JOINING_REST_MS_PER_NODE = 2;
+/** A step that is confirmed late was much work, or met a busy node. So the next one waits longer. */
+const LATE_REST: BacklogRest = { factor: 2, msMax: 10 };
+const JOINING_LATE_REST: BacklogRest = { factor: 8, msMax: 40 };
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -82,6 +85,7 @@ export class Sender {
       number,
       bytes: bytes.length,
       backlogBytes: bytes.length - awaitedBytes,
+      rest: bytes.length === awaitedBytes ? null : this.#isJoining(peer) ? JOINING_LATE_REST : LATE_REST,
       sentAt: now,
       lastEntries,
       delegated,
