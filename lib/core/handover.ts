@@ -9,13 +9,13 @@ import type { Copies } from './channel/copies.js';
 import type { SlotLog } from './channel/log.js';
 import type { Peer } from './channel/peer.js';
 import type { ChannelStore } from './channel/store.js';
-import { COST_PER_TURN, type Slices } from './slices.js';
+import { COST_PER_SHARE, type Slices } from './slices.js';
 import type { Table } from './table/table.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers. */
 const REPEAT_INTERVAL_MS = 300;
 /** A joining node asks about this many slots at a time, and about more while they have few logs, so that no answer takes long. */
-const SLOTS_PER_REQUEST = 256;
+const SLOTS_PER_REQUEST = 128;
 /** The cost (slices.ts) of counting what is unconfirmed in a slot. */
 const COUNT_COST = 4;
 /** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
@@ -70,7 +70,10 @@ export class Handover {
     this.#store = store;
     this.#copies = copies;
     this.#timeAt = timeAt;
-    this.#count = slices.job(() => this.#countAndOffer());
+    this.#count = slices.job(
+      () => this.#countAndOffer(),
+      () => true,
+    );
   }
 
   // a node that joins
@@ -162,7 +165,7 @@ export class Handover {
   /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
   offerUnconfirmed(now: number): Unconfirmed {
     this.#now = now;
-    if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_TURN);
+    if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_SHARE);
     return this.#unconfirmed;
   }
 

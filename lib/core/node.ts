@@ -7,7 +7,7 @@
 import { newEntry } from '../wire/entry-bytes.js';
 import { HalodError, MalformedFrame } from '../wire/errors.js';
 import { WIRE_VERSIONS } from '../wire/handshake.js';
-import type { Generation, NodeId } from '../wire/ids.js';
+import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
 import { decodeFrame } from '../wire/peer-frame.js';
 import { ROUTING_FROM } from '../wire/routing.js';
@@ -51,7 +51,9 @@ export class Core {
   /** This node's view of the members has changed. */
   #viewChanged = true;
   #planChanged = false;
-  #ownershipChanged = false;
+  #tableChanged = false;
+  /** Slots that this node has begun to serve, and of which the other parts have not been told. */
+  #served: Slot[] = [];
   #flushRequested = false;
   #isStopped = false;
   /** The last iteration that this node and a peer had in common. */
@@ -76,9 +78,7 @@ export class Core {
       planChanged: () => {
         this.#planChanged = true;
       },
-      ownershipChanged: () => {
-        this.#ownershipChanged = true;
-      },
+      onServed: (slot) => void this.#served.push(slot),
       stateChanged: (state) => {
         this.#storeMembers(state);
         ports.onStateChange(state);
@@ -382,6 +382,7 @@ export class Core {
 
   #updateWakeAt(now: number): void {
     this.#wakeAt = Math.min(
+      this.slices.nextWakeAt(),
       this.membership.nextWakeAt(),
       this.channels.nextWakeAt(),
       this.#parts.publishRouter.nextWakeAt(now),
@@ -430,7 +431,7 @@ export class Core {
     this.#storeMembers(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
-    this.#ownershipChanged = true;
+    this.#tableChanged = true;
     this.#parts.peerReaders.onTable();
     this.#parts.feeds.onTable(now);
     this.#parts.publishRouter.onTable(now);
@@ -449,10 +450,17 @@ export class Core {
     this.#ports.savedMembership.write({ members: others.map((m) => m.record), hasLeft });
   }
 
+  get #ownershipChanged(): boolean {
+    return this.#tableChanged || this.#served.length > 0;
+  }
+
   #onOwnershipChange(now: number): void {
-    this.#ownershipChanged = false;
+    const [tableChanged, served] = [this.#tableChanged, this.#served];
+    [this.#tableChanged, this.#served] = [false, []];
+    if (tableChanged) this.#parts.presence.onTable(now);
+    else this.#parts.presence.onServed(served, now);
     this.#parts.feeds.tick(now);
-    this.#parts.presence.onTable(now);
+    this.#parts.earlyInterests.onOwnershipChange();
   }
 
   #requestFlush(): void {

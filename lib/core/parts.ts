@@ -16,6 +16,7 @@ import { Channels } from './channel/channels.js';
 import { type ChannelsOptions, ruleOf } from './channel/options.js';
 import { ClusterClock } from './clock.js';
 import { Directory } from './directory.js';
+import { EarlyInterests } from './feed/early-interests.js';
 import { Feeds } from './feed/feeds.js';
 import { PeerReaders } from './feed/peer-readers.js';
 import type { FeedPorts } from './feed/ports.js';
@@ -70,8 +71,8 @@ export interface CoreCallbacks {
   viewChanged(): void;
   /** The next table, or the one for homes, has changed. */
   planChanged(): void;
-  /** This node has gained or lost slots. */
-  ownershipChanged(): void;
+  /** This node has taken the slot over. */
+  onServed(slot: Slot): void;
   stateChanged(state: NodeState): void;
   /** Another node uses the same table as this node, and that table includes this node. */
   isTableShared(): boolean;
@@ -94,6 +95,7 @@ export class Parts {
   readonly remoteReads: RemoteReads;
   readonly feeds: Feeds;
   readonly peerReaders: PeerReaders;
+  readonly earlyInterests: EarlyInterests;
   readonly publishRouter: PublishRouter;
   readonly queries: HistoryQueries;
   readonly presence: ChannelPresence;
@@ -145,6 +147,7 @@ export class Parts {
     const feedPorts = this.#feedPorts();
     this.feeds = new Feeds(feedPorts);
     this.peerReaders = new PeerReaders(feedPorts, this.feeds);
+    this.earlyInterests = this.#createEarlyInterests(feedPorts);
     this.publishRouter = this.#createPublishRouter(feedPorts);
     this.revocations = new Revocations(() => ports.wallNow(), options.tokenLifetimeMs);
     this.permissions = new Permissions(this.revocations);
@@ -247,7 +250,8 @@ export class Parts {
         deliver: (channel, entries, now) => this.feeds.onEntries(channel, entries, now),
         gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
-        ownershipChanged: () => this.#core.ownershipChanged(),
+        received: (channel, now) => this.feeds.onReceived(channel, now),
+        onServed: (slot) => this.#core.onServed(slot),
         log: (topic, text) => ports.log(topic, text),
         warn: (text) => ports.warn?.(text),
       },
@@ -263,11 +267,27 @@ export class Parts {
       slotOf: (channel) => this.placement.slotOf(channel),
       ownerOf: (slot: Slot) => this.placement.table.ownerOf(slot),
       serves: (slot) => this.channels.serves(slot),
+      hurry: (slot, now) => this.channels.hurry(slot, now),
+      onTakenOver: (channel, now) => this.presence.onTakenOver(channel, now),
+      holdsCopy: (slot) => this.placement.table.holdersOf(slot).includes(this.#options.membership.id),
+      hasNews: (channel, after) =>
+        this.channels.store.channel(channel)?.parts.some(({ log, last }) => last > (after.get(log.id) ?? 0)) ?? false,
       isReadable: (channel) => this.channels.isReadable(channel),
       read: (...args) => this.localReads.read(...args),
       head: (channel) => this.localReads.head(channel),
       hasEnded: (channel) => this.channels.store.channel(channel)?.hasDeliveredEnd ?? false,
     };
+  }
+
+  #createEarlyInterests(feedPorts: FeedPorts): EarlyInterests {
+    return new EarlyInterests({
+      ...feedPorts,
+      isTakingOver: (slot) => this.channels.owns(slot) && !this.channels.serves(slot),
+      handle: (from, interest, now) => {
+        this.peerReaders.onInterest(from, interest, now);
+        this.presence.onInterest(from, interest.channel, now);
+      },
+    });
   }
 
   #createPublishRouter(feedPorts: FeedPorts): PublishRouter {

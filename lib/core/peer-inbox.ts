@@ -39,9 +39,9 @@ export class PeerInbox {
       case 'answers':
         return this.#parts.publishRouter.onAnswers(from, m.bytes);
       case 'interest':
-        this.#parts.peerReaders.onInterest(from, m, now);
-        return this.#parts.presence.onInterest(from, m.channel, now);
+        return this.#parts.earlyInterests.onInterest(from, m, now);
       case 'interest-drop':
+        this.#parts.earlyInterests.onDrop(from, m.channel);
         return this.#parts.peerReaders.onInterestDrop(from, m.channel, m.streamId);
       case 'interest-renew':
         return this.#parts.peerReaders.onInterestRenew(from, m.items, now);
@@ -82,6 +82,7 @@ export class PeerInbox {
   /** The peer has failed or left. Its own requests are still answered, because a node that leaves waits for these answers. */
   onPeerGone(peer: NodeId, now: number): void {
     this.#parts.feeds.onPeerReset(peer, now);
+    this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);
     this.#parts.publishRouter.onPeerGone(peer);
     this.#parts.remoteReads.onPeerReset(peer, now);

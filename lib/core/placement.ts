@@ -55,7 +55,10 @@ export class Placement {
     this.#parameters = parameters;
     this.#ports = ports;
     this.#table = buildTable(parameters, [], this.#cache);
-    this.#plan = ports.slices.job(() => this.#computePlan());
+    this.#plan = ports.slices.job(
+      () => this.#computePlan(),
+      () => true,
+    );
     this.#prepare = ports.slices.job(() => this.#computeAhead());
   }
 

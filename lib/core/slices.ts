@@ -21,8 +21,18 @@ export const SLICE_MS = 1;
  */
 export const COST_PER_SHARE = COST_PER_TURN / 4;
 
+/**
+ * After a slice of work for which nobody waits, such work rests for a multiple of the time that the slice took. So it leaves most of
+ * a core to messages, and to other processes.
+ */
+const REST = { factor: 3, msMax: 20 } as const;
+
 export class Slices {
   readonly #queue = new Deque<Work>();
+  readonly #backgroundQueue = new Deque<Work>();
+  /** Says of the work of a job whether nobody waits for it now. */
+  readonly #isBackground = new WeakMap<Work, () => boolean>();
+  #restEndsAt = 0;
   readonly #requestFlush: () => void;
   readonly #realNow: () => number;
   #now = 0;
@@ -39,12 +49,17 @@ export class Slices {
   }
 
   get hasWork(): boolean {
-    return this.#queue.length > 0;
+    return this.#queue.length > 0 || this.#backgroundQueue.length > 0;
+  }
+
+  /** When background work wants its next slice. */
+  nextWakeAt(): number {
+    return this.#backgroundQueue.length > 0 ? this.#restEndsAt : Number.POSITIVE_INFINITY;
   }
 
   /** The work begins at the end of this turn, if the budget allows. */
   add(work: Work): void {
-    this.#queue.push(work);
+    this.#enqueue(work);
     if (this.#isStopped) this.stop();
     else this.#requestFlush();
   }
@@ -57,8 +72,9 @@ export class Slices {
   /**
    * Returns a function that adds the work of `begin`, unless that is still under way. Use it for a loop that empties a queue.
    * With a `budget`, the function also does that much of the work at once, for work that must keep up with its input.
+   * While `isBackground` returns true, the work rests between its slices.
    */
-  job(begin: () => Iterable<number, void>): (budget?: number) => void {
+  job(begin: () => Iterable<number, void>, isBackground?: () => boolean): (budget?: number) => void {
     let current: Work | null = null;
     function* work(): Work {
       try {
@@ -70,6 +86,7 @@ export class Slices {
     return (budget = 0) => {
       if (current !== null) return void advance(current, budget);
       current = work();
+      if (isBackground !== undefined) this.#isBackground.set(current, isBackground);
       this.start(current, budget);
     };
   }
@@ -78,26 +95,43 @@ export class Slices {
   run(now: number): void {
     this.#now = now;
     if (!this.hasWork) return;
-    const endsAt = this.#realNow() + SLICE_MS;
-    const hasTime = (): boolean => this.#realNow() < endsAt;
-    let left = COST_PER_TURN;
-    do left -= this.#runFirst(Math.min(left, COST_PER_SHARE), hasTime);
-    while (left > 0 && this.hasWork && hasTime());
-    if (this.hasWork) this.#requestFlush();
+    const hasRested = now >= this.#restEndsAt && this.#backgroundQueue.length > 0;
+    const share = hasRested && this.#queue.length > 0 ? 1 / 2 : 1;
+    if (hasRested) {
+      const tookMs = this.#runSlice(this.#backgroundQueue, share);
+      this.#restEndsAt = now + tookMs + Math.min(tookMs * REST.factor, REST.msMax);
+    }
+    if (this.#queue.length > 0) this.#runSlice(this.#queue, share);
+    if (this.#queue.length > 0 || this.nextWakeAt() <= now) this.#requestFlush();
+  }
+
+  /** Runs this share of a slice. Returns how long it took. */
+  #runSlice(queue: Deque<Work>, share: number): number {
+    const beganAt = this.#realNow();
+    const hasTime = (): boolean => this.#realNow() < beganAt + SLICE_MS * share;
+    let left = COST_PER_TURN * share;
+    do left -= this.#runFirst(queue, Math.min(left, COST_PER_SHARE), hasTime);
+    while (left > 0 && queue.length > 0 && hasTime());
+    return this.#realNow() - beganAt;
   }
 
   /** No more turns will come, so all work, and any that is added later, runs to its end at once. */
   stop(): void {
     this.#isStopped = true;
-    while (this.hasWork) this.#runFirst(Number.POSITIVE_INFINITY);
+    while (this.hasWork)
+      this.#runFirst(this.#queue.length > 0 ? this.#queue : this.#backgroundQueue, Number.POSITIVE_INFINITY);
   }
 
   /** Returns the cost. */
-  #runFirst(budget: number, hasTime?: () => boolean): number {
-    const work = this.#queue.shift()!;
+  #runFirst(queue: Deque<Work>, budget: number, hasTime?: () => boolean): number {
+    const work = queue.shift()!;
     const { cost, isDone } = advance(work, budget, hasTime);
-    if (!isDone) this.#queue.push(work);
+    if (!isDone) this.#enqueue(work);
     return cost;
+  }
+
+  #enqueue(work: Work): void {
+    (this.#isBackground.get(work)?.() ? this.#backgroundQueue : this.#queue).push(work);
   }
 }
 

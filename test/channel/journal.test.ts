@@ -44,7 +44,7 @@ function startNode() {
     deliver: () => undefined,
     gapFound: () => undefined,
     positionMoved: () => undefined,
-    ownershipChanged: () => undefined,
+    onServed: () => undefined,
     log: () => undefined,
   });
   return { channels, slices, records: () => [...former!, ...current!], rewrites: () => rewrites };

@@ -201,8 +201,8 @@ export class ScriptedCluster {
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),
-      ownershipChanged: (gained) => {
-        if (gained.includes(table.slotOf(CHANNEL))) this.#say(`${name} serves the channel`);
+      onServed: (slot) => {
+        if (slot === table.slotOf(CHANNEL)) this.#say(`${name} serves the channel`);
       },
       log: () => undefined,
     };

@@ -55,6 +55,7 @@ function entry(logId: LogId, s: number, others = ''): Entry {
 /** The feeds of one node. Its only channel has the messages in `stored`, and `owner` says which node owns it. */
 class FeedHarness {
   owner: NodeId = ME;
+  holdsCopy = false;
   readonly stored: Entry[] = [];
   /** Those of `stored` that reads skip. */
   readonly duplicates = new Set<Entry>();
@@ -73,6 +74,10 @@ class FeedHarness {
       send: (to, message) => void this.sent.push({ to, message }),
       slotOf: () => 0,
       ownerOf: () => this.owner,
+      holdsCopy: () => this.holdsCopy,
+      hurry: () => {},
+      onTakenOver: () => {},
+      hasNews: () => false,
       serves: () => this.owner === ME,
       isReadable: () => this.owner === ME,
       read: (_channel, { after }) => this.#read(after as Position | 'start'),

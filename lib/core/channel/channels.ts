@@ -73,9 +73,10 @@ export class Channels {
     this.#delivery = new Delivery(this.store, this.copies, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
+      hurry: (slot, now) => this.hurry(slot, now),
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
-    this.#receiver = new Receiver(this.store, this.copies, this.#delivery);
+    this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#retention = new Retention(this.store, ports);
@@ -114,18 +115,19 @@ export class Channels {
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
-    this.#onHoldersChange(now);
+    this.#onHoldersChange(!wasPlanned, now);
     this.#receiver.answerAsks('all', now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
-    if (this.copies.setNextTable(next)) this.#onHoldersChange(now);
+    if (this.copies.setNextTable(next)) this.#onHoldersChange(false, now);
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
-    this.#takeover.onPeerUp(this.copies.connect(id, generation, now));
-    this.#onHoldersChange(now);
+    const peer = this.copies.connect(id, generation, now);
+    this.#takeover.onPeerUp(peer);
+    this.#onHoldersChange(peer.isLive, now);
   }
 
   onPeerDown(id: NodeId, now: number): void {
@@ -133,11 +135,11 @@ export class Channels {
   }
 
   /** Sends the holders what they lack, and checks again what is committed. */
-  #onHoldersChange(now: number): void {
+  #onHoldersChange(isUrgent: boolean, now: number): void {
     this.#updateHolders.start((slot) => {
       this.copies.replicateSlot(slot, now);
       for (const log of slot.logs) this.#delivery.recheckCommit(log);
-    });
+    }, isUrgent);
   }
 
   /**
@@ -201,6 +203,11 @@ export class Channels {
   /** This node owns the slot, accepts publishes to it, and delivers its messages. */
   serves(slot: Slot): boolean {
     return this.copies.role(slot) === ROLE.serving;
+  }
+
+  /** Somebody waits for the slot. If this node is taking it over, it goes before the others. */
+  hurry(slot: Slot, now: number): void {
+    this.#takeover.hurry(slot, now);
   }
 
   /**
@@ -275,7 +282,7 @@ export class Channels {
   }
 
   needsFlush(now: number): boolean {
-    if (this.#failure !== null) return true;
+    if (this.#failure !== null || this.#takeover.hasWork) return true;
     return this.#delivery.hasWork || this.#sender.hasWork(now) || (this.#journal?.hasWork ?? false);
   }
 
@@ -284,6 +291,7 @@ export class Channels {
     if (this.#failure !== null) throw this.#failure;
     this.#appendsSinceFlush = 0;
     this.#journal?.flush();
+    this.#takeover.flush(now);
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);

@@ -39,6 +39,8 @@ interface OwnerPorts {
   readonly random: Random;
   /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
   awaitsEntries(slot: Slot): boolean;
+  /** A publish waits for the slot. */
+  hurry(slot: Slot, now: number): void;
 }
 
 export class Owner {
@@ -66,10 +68,11 @@ export class Owner {
     const role = this.#copies.role(slot);
     if (role === ROLE.serving && !this.#isPaused) this.#accept(request, channel, slot, now);
     else if (role === ROLE.none) request.done(SLOT_MOVED);
-    else this.#enqueue(request, slot);
+    else this.#enqueue(request, slot, now);
   }
 
-  #enqueue(request: EntryRequest, slot: Slot): void {
+  #enqueue(request: EntryRequest, slot: Slot, now: number): void {
+    this.#ports.hurry(slot, now);
     const queue = this.#queues.get(slot) ?? [];
     if (queue.length >= LIMITS.slotQueueMax) return request.done(OVERLOADED);
     queue.push(request);

@@ -29,8 +29,10 @@ export interface ChannelsPorts {
   gapFound(channel: string, gap: Gap, now: number): void;
   /** Readers of the channel move to this position without a message, because they skip an entry. */
   positionMoved(channel: string, position: Position, now: number): void;
-  /** This node now serves the slots in `gained`, and no longer owns those in `lost`. */
-  ownershipChanged(gained: readonly Slot[], lost: readonly Slot[], now: number): void;
+  /** Another node has sent an entry of the channel. */
+  received?(channel: string, now: number): void;
+  /** This node has taken the slot over. */
+  onServed(slot: Slot): void;
   log(topic: string, text: string): void;
   /** Tells the operator. */
   warn?(text: string): void;

@@ -15,6 +15,7 @@ import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { SlotLog } from './log.js';
 import type { Peer } from './peer.js';
+import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
 
 /** Every part of a push begins with its length and kind, in this many bytes. */
@@ -34,6 +35,7 @@ export class Receiver {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #delivery: Delivery;
+  readonly #ports: Pick<ChannelsPorts, 'received'>;
   readonly #entry = new EntryReader();
   #run: OpenRun | null = null;
   /** Slots whose further entries in this push are refused. */
@@ -42,7 +44,8 @@ export class Receiver {
   /** Requests about slots that this node still serves. It answers them when it has a new table, or at `until`. */
   #asks: { readonly peer: Peer; readonly ask: Ask; readonly until: number }[] = [];
 
-  constructor(store: ChannelStore, copies: Copies, delivery: Delivery) {
+  constructor(store: ChannelStore, copies: Copies, delivery: Delivery, ports: Pick<ChannelsPorts, 'received'>) {
+    this.#ports = ports;
     this.#store = store;
     this.#copies = copies;
     this.#delivery = delivery;
@@ -89,7 +92,10 @@ export class Receiver {
     else if (log.isOwn) throw new Contradiction(`log ${log.id} of this process is written by another one`);
     else {
       const channel = this.#store.addReceived(log, bytes, at, entry, now);
-      if (channel !== null) this.#delivery.onEntryReceived(channel);
+      if (channel !== null) {
+        this.#delivery.onEntryReceived(channel);
+        this.#ports.received?.(channel.name, now);
+      }
     }
     if (run !== null && run.left > 0) return;
     if (run !== null) log.skipTo(run.upto);

@@ -17,14 +17,20 @@ export class SlotRound {
   #count = 0;
   #left = 0;
   #next = 0;
+  #isUrgent = false;
 
   /** `slots` only grows at its end. */
   constructor(slots: readonly SlotState[], slices: Pick<Slices, 'job'>) {
     this.#slots = slots;
-    this.#advance = slices.job(() => this.#visitAll());
+    this.#advance = slices.job(
+      () => this.#visitAll(),
+      () => !this.#isUrgent,
+    );
   }
 
-  start(visit: (slot: SlotState) => void): void {
+  /** `isUrgent`: publishes may wait for the round. */
+  start(visit: (slot: SlotState) => void, isUrgent = false): void {
+    this.#isUrgent = isUrgent || (this.#isUrgent && this.#left > 0);
     this.#visit = visit;
     this.#count = this.#slots.length;
     this.#left = this.#count;

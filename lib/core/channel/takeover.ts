@@ -31,10 +31,11 @@ interface Awaited extends HeldLog {
 const SLOT_COST = 5;
 const CHANNEL_COST = 3;
 /**
- * An answer about thousands of slots would stop its node for tens of milliseconds. So a takeover has this many rounds, and
- * slots for which publishes wait come first. If answers take longer than `stepMs`, the next round begins without them.
+ * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about `slots` of them. The next begins
+ * after a rest of `restFactor` times as long as the answers took, or after `stepMs`. Rounds get larger if they would not reach all slots
+ * in time otherwise: in `plannedMs` after a join or a drain, and in `failedMs` after a failure.
  */
-const ROUNDS = { count: 8, slotsMin: 16, stepMs: 20 } as const;
+const ROUNDS = { slots: 64, restFactor: 2, stepMs: 40, plannedMs: 1_500, failedMs: 120 } as const;
 
 export class Takeover {
   readonly #store: ChannelStore;
@@ -43,9 +44,12 @@ export class Takeover {
   readonly #owner: Owner;
   readonly #ports: ChannelsPorts;
   readonly #rounds = new Map<number, Round>();
-  /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`, or when the last one ends. */
+  /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`. */
   readonly #gained = new Set<Slot>();
-  #slotsPerRound: number = ROUNDS.slotsMin;
+  /** When the last round began, and when the last of all must begin. */
+  #askedAt = 0;
+  #allAskedAt = 0;
+  readonly #hurried = new Set<Slot>();
   #lastStep: Round | null = null;
   #askAt = Number.POSITIVE_INFINITY;
   /** Slots whose round has ended, and that are about to be served. */
@@ -83,9 +87,27 @@ export class Takeover {
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
     for (const slot of slots) this.#gained.add(slot);
-    this.#slotsPerRound = Math.max(ROUNDS.slotsMin, Math.ceil(this.#gained.size / ROUNDS.count));
-    if (wasPlanned || this.#copies.livePeers().length === 0) this.#askForGained(now);
-    else this.#askAt = Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
+    const isAtOnce = wasPlanned || this.#copies.livePeers().length === 0;
+    this.#askAt = isAtOnce ? now : Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
+    this.#askedAt = this.#askAt;
+    this.#allAskedAt = this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
+    if (isAtOnce) this.#askForGained(now);
+  }
+
+  /** Somebody waits for the slot, so it goes before the others. */
+  hurry(slot: Slot, now: number): void {
+    if (now >= this.#askedAt && this.#gained.has(slot)) this.#hurried.add(slot);
+  }
+
+  get hasWork(): boolean {
+    return this.#hurried.size > 0;
+  }
+
+  flush(now: number): void {
+    if (!this.hasWork) return;
+    const slots = [...this.#hurried].filter((slot) => this.#gained.delete(slot));
+    this.#hurried.clear();
+    if (slots.length > 0) this.#askAll(slots, now);
   }
 
   lose(slots: readonly Slot[], now: number): void {
@@ -97,12 +119,14 @@ export class Takeover {
       // publishes that waited for the takeover get the error `moved`
       this.#owner.retryQueued(number, now);
     }
-    if (slots.length > 0) this.#ports.ownershipChanged([], slots, now);
   }
 
   #askForGained(now: number): void {
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
-    const slotsMax = this.#copies.livePeers().length === 0 ? Number.POSITIVE_INFINITY : this.#slotsPerRound;
+    const isLast = now >= this.#allAskedAt || this.#copies.livePeers().length === 0;
+    const dueShare = isLast ? 1 : (now - this.#askedAt) / (this.#allAskedAt - this.#askedAt);
+    const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);
+    this.#askedAt = now;
     for (const slot of this.#gained) {
       if (slots.length >= slotsMax) break;
       this.#gained.delete(slot);
@@ -199,7 +223,7 @@ export class Takeover {
     for (const number of slots) this.#ready.add(number);
     this.#readyAt = now;
     this.#serveReady(COST_PER_TURN);
-    if (round === this.#lastStep) this.#askForGained(now);
+    if (round === this.#lastStep) this.#askAt = Math.min(this.#askAt, now + (now - this.#askedAt) * ROUNDS.restFactor);
   }
 
   /** Slots for which publishes wait come first. */
@@ -226,7 +250,7 @@ export class Takeover {
     }
     for (const log of slot?.logs ?? []) this.#delivery.recheckCommit(log);
     if (slot !== undefined) this.#copies.replicateSlot(slot, now);
-    this.#ports.ownershipChanged([number], [], now);
+    this.#ports.onServed(number);
     this.#owner.retryQueued(number, now);
     // an empty slot costs nothing, so a node that starts alone serves at once
     return slot === undefined ? 0 : SLOT_COST + slot.channels.length * CHANNEL_COST;

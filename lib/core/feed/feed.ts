@@ -43,6 +43,8 @@ export class Feed {
   lastOwner: NodeId | null = null;
   /** The owner has changed. The new owner may send messages again that the previous one had in another log. */
   mayHaveDuplicates = false;
+  /** It has delivered a message that is not stored. */
+  hadEphemeral = false;
   /** Seed for the hashes of delivered ids. A new seed makes the feed forget them, as new readers may lack those messages. */
   idSeed = 0;
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
@@ -165,6 +167,7 @@ export class Feed {
    * readers on other nodes do not get it.
    */
   deliverEphemeral(message: Entry, isHereOnly = false): void {
+    this.hadEphemeral = true;
     const entry = ephemeralEntry(message, this.#cursor);
     for (const reader of this.#liveReaders) {
       if (isHereOnly && reader.isPeer) continue;

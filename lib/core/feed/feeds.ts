@@ -38,6 +38,9 @@ export const FEED_TIMES = {
   startWaitMs: 1_500,
 } as const;
 
+/** While this many requests for streams are unanswered, feeds that can wait do not ask. Messages would queue behind them. */
+const UNANSWERED_MAX = 32;
+
 /** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
 const WAITING_COST = 0.2;
 const READER_COST = 10;
@@ -54,6 +57,10 @@ export class Feeds {
   readonly #feeds = new Map<string, Feed>();
   /** Feeds to check again later: without a source, waiting for the owner's answer, or with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
+  /** Feeds that have lost their stream, and wait for their turn to ask the owner. */
+  readonly #queued = new Set<Feed>();
+  /** Those that had their turn, and have no answer yet. */
+  readonly #asking = new Set<Feed>();
   /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
   readonly #aheadOfOwner = new Map<Feed, number>();
   /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
@@ -152,6 +159,12 @@ export class Feeds {
     if (feed?.upstream.kind === 'local') feed.deliverPosition(position);
   }
 
+  /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
+  onReceived(channel: string, now: number): void {
+    const feed = this.#queued.size === 0 ? undefined : this.#feeds.get(channel);
+    if (feed !== undefined && this.#queued.has(feed)) this.#open(feed, now);
+  }
+
   // changes of the table and of peers
 
   /** Feeds whose channel has another owner now give up their source at once. They find the new one from the next `tick` on. */
@@ -165,6 +178,7 @@ export class Feeds {
       const { upstream } = feed;
       if ((upstream.kind !== 'remote' && upstream.kind !== 'requested') || upstream.node !== peer) continue;
       feed.upstream = { kind: 'none', retryAt: now, backoffMs: 0 };
+      this.#asking.delete(feed);
       feed.interruptedAt = now;
       this.#toRevisit.add(feed);
     }
@@ -176,6 +190,7 @@ export class Feeds {
     if (feed === undefined || upstream === undefined) return;
     if (upstream.kind !== 'requested' && upstream.kind !== 'remote') return;
     if (upstream.node !== from || upstream.streamId !== m.streamId) return;
+    if (this.#asking.delete(feed)) this.#openQueued(now);
     switch (m.type) {
       case 'feed-start':
         if (feed.liveReaders.length === 0) this.#restartFrom(feed, parsePosition(m.position));
@@ -214,13 +229,14 @@ export class Feeds {
   }
 
   nextWakeAt(now: number): number {
-    return this.#toRevisit.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
+    return this.#toRevisit.size + this.#queued.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
   }
 
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
     this.#tickedAt = now;
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
+    this.#openQueued(now);
   }
 
   *#revisitInSteps(): Generator<number, void> {
@@ -236,7 +252,7 @@ export class Feeds {
     const readers = feed.laggingReaders.size;
     if (feed.isEstablished) this.#catchUpAll(feed, now);
     else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
-      this.#open(feed, now);
+      this.#openOrQueue(feed, now);
     else if (upstream.kind === 'requested' && now >= upstream.requestedAt + FEED_TIMES.answerMs)
       this.#retryLater(feed, now, upstream.backoffMs);
     else {
@@ -269,10 +285,32 @@ export class Feeds {
     return upstream.kind === 'none' || upstream.node !== this.#ports.ownerOf(slot);
   }
 
+  /** A feed can wait if its readers have started, and this node would notice a message for them. */
+  #openOrQueue(feed: Feed, now: number): void {
+    const { slot, hadEphemeral, laggingReaders } = feed;
+    const isRemote = this.#ports.ownerOf(slot) !== this.#ports.self;
+    const canWait = isRemote && !hadEphemeral && laggingReaders.size === 0 && this.#ports.holdsCopy(slot);
+    if (!canWait || this.#ports.hasNews(feed.channel, feed.cursor)) return this.#open(feed, now);
+    this.#queued.add(feed);
+    this.#openQueued(now);
+  }
+
+  #openQueued(now: number): void {
+    if (this.#asking.size >= UNANSWERED_MAX) return;
+    let left = UNANSWERED_MAX - this.#asking.size;
+    for (const feed of this.#queued) {
+      this.#open(feed, now);
+      if (feed.upstream.kind === 'requested') this.#asking.add(feed);
+      if (--left === 0) return;
+    }
+  }
+
   #open(feed: Feed, now: number): void {
+    this.#queued.delete(feed);
     if (feed.upstream.kind === 'requested') return;
     if (this.#ports.serves(feed.slot)) return this.#openLocal(feed, now);
     const owner = this.#ports.ownerOf(feed.slot);
+    this.#ports.hurry(feed.slot, now);
     // the slot has no owner, or this node is still taking it over
     if (owner === undefined || owner === this.#ports.self) return this.#retryLater(feed, now, FEED_TIMES.retryMs);
     const backoffMs = feed.upstream.kind === 'none' ? feed.upstream.backoffMs : 0;
@@ -296,6 +334,7 @@ export class Feeds {
       feed.addLagging(reader);
     }
     this.#catchUpAll(feed, now);
+    if (feed.interruptedAt >= 0) this.#ports.onTakenOver(feed.channel, now);
   }
 
   /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
@@ -315,6 +354,8 @@ export class Feeds {
 
   #cancelUpstream(feed: Feed): void {
     const { upstream } = feed;
+    this.#queued.delete(feed);
+    this.#asking.delete(feed);
     if (upstream.kind === 'remote' || upstream.kind === 'requested') {
       this.#ports.send(upstream.node, { type: 'interest-drop', channel: feed.channel, streamId: upstream.streamId });
     }

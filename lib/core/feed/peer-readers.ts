@@ -8,6 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { Entry, Gap } from '../types.js';
+import type { Interest } from './early-interests.js';
 import { type Feeds, LEASE_COST } from './feeds.js';
 import type { FeedPorts } from './ports.js';
 import { FeedReader } from './reader.js';
@@ -18,8 +19,6 @@ export const LEASE = {
   /** A lease that was not renewed for this long ends. */
   endsMs: 30_000,
 } as const;
-
-type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
 class PeerReader extends FeedReader {
   readonly peer: NodeId;

@@ -16,6 +16,14 @@ export interface FeedPorts {
   ownerOf(slot: Slot): NodeId | undefined;
   /** Whether this node owns the slot and has taken it over. */
   serves(slot: Slot): boolean;
+  /** Somebody waits for the slot. If this node is taking it over, it goes before the others. */
+  hurry(slot: Slot, now: number): void;
+  /** This node now serves a channel that had readers here before. */
+  onTakenOver(channel: string, now: number): void;
+  /** Whether this node gets the entries of the slot even without a stream. */
+  holdsCopy(slot: Slot): boolean;
+  /** Whether this node holds entries of the channel after the position. */
+  hasNews(channel: string, after: Position): boolean;
   /** Whether this node serves the channel, and knows what it holds and where it ends. */
   isReadable(channel: string): boolean;
   /** Null while the channel is not readable. */

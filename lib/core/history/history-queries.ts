@@ -35,6 +35,7 @@ export interface HistoryQueriesPorts {
   slotOf(channel: string): Slot;
   ownerOf(slot: Slot): NodeId | undefined;
   serves(slot: Slot): boolean;
+  hurry(slot: Slot, now: number): void;
   readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'state' | 'deliveryCheck'>;
   /** Too few nodes are alive for any commit. */
   isShort(): boolean;
@@ -117,6 +118,7 @@ export class HistoryQueries {
   // another node asks this one
 
   onRead(from: NodeId, m: Read, now: number): void {
+    this.#ports.hurry(this.#ports.slotOf(m.channel), now);
     this.#whenDelivered(from, m.channel, (readAt) => this.#answerRead(from, m, readAt), now);
   }
 
@@ -200,6 +202,7 @@ export class HistoryQueries {
       query.retryAt = Number.POSITIVE_INFINITY;
       return this.#whenDelivered(null, query.channel, (readAt) => this.#readHere(query, readAt), now);
     }
+    this.#ports.hurry(slot, now);
     const owner = this.#ports.ownerOf(slot);
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#ports.self) {

@@ -33,9 +33,9 @@ export class PresenceObserver {
   readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
-  #served: ReadonlySet<Slot> = new Set();
+  #served = new Set<Slot>();
   /** Slots with followed channels that this node owns, but does not serve yet. */
-  #takingOver: readonly Slot[] = [];
+  #takingOver = new Set<Slot>();
   /** Slots for which another node has spoken since the last repair. */
   readonly #toRepair = new Set<Slot>();
   /**
@@ -112,20 +112,40 @@ export class PresenceObserver {
     if (this.#toHandOver.length > 0) this.#repairSoon(now);
   }
 
-  /** The table changed, or this node gained or lost slots. */
+  /** This node has taken these slots over. Returns the channels that it follows in them. */
+  onServed(slots: readonly Slot[], now: number): string[] {
+    const channels = slots.flatMap((slot) => [...this.#channelsOf(slot)]);
+    for (const slot of slots) {
+      this.#served.add(slot);
+      this.#takingOver.delete(slot);
+      this.#toRepair.add(slot);
+    }
+    for (const observed of channels) this.#toAnnounce.add(observed);
+    this.#repairAt = now + PRESENCE_TIMES.repairMs;
+    return channels.map(({ channel }) => channel);
+  }
+
   onTable(now: number): void {
     const before = this.#served;
     this.#served = new Set(this.#ports.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
-    const owns = (slot: Slot): boolean => this.#ports.ownerOf(slot) === this.#ports.self;
     // only a node that serves a slot prepares its next owner, and the last one that did may be dead
-    for (const slot of this.#takingOver) if (!owns(slot)) this.#toHandOver.push({ told: this.#giveUp(slot, now) });
-    this.#takingOver = [...this.#slots.keys()].filter((slot) => owns(slot) && !this.#served.has(slot));
+    for (const slot of this.#takingOver)
+      if (!this.#owns(slot)) this.#toHandOver.push({ told: this.#giveUp(slot, now) });
+    this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
     this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
     // the next owners may be other nodes now
     for (const observed of this.#ownChannels()) this.#toAnnounce.add(observed);
+  }
+
+  #owns(slot: Slot): boolean {
+    return this.#ports.ownerOf(slot) === this.#ports.self;
+  }
+
+  #isTakingOver(slot: Slot): boolean {
+    return this.#owns(slot) && !this.#served.has(slot);
   }
 
   #onSlotLost(slot: Slot, now: number): void {
@@ -323,6 +343,7 @@ export class PresenceObserver {
     const slot = this.#ports.slotOf(channel);
     const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#onChange);
     this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
+    if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
     this.#ports.watch(observed, now);
     return observed;
   }

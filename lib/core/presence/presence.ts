@@ -3,7 +3,7 @@
  * channels that this node owns, and sends rosters to its clients. docs/design/presence.md describes the protocol.
  */
 import { HalodError } from '../../wire/errors.js';
-import type { NodeId } from '../../wire/ids.js';
+import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
 import { COST_PER_SHARE } from '../slices.js';
@@ -168,7 +168,19 @@ export class ChannelPresence {
     this.#observer?.onPeerReset(peer, now);
   }
 
-  /** The table changed, or this node gained or lost slots. */
+  /** This node has taken these slots over. */
+  onServed(slots: readonly Slot[], now: number): void {
+    this.#rosters.onServed(now);
+    for (const channel of this.#observer?.onServed(slots, now) ?? []) this.#views.askIfUnanswered(channel, now);
+    this.#handleToSelf(now);
+  }
+
+  /** This node now serves a channel that had readers here before. */
+  onTakenOver(channel: string, now: number): void {
+    this.#views.askIfUnanswered(channel, now);
+    this.#observer?.observe(channel, true, now);
+  }
+
   onTable(now: number): void {
     // first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);

@@ -74,6 +74,12 @@ export class RosterViews {
     for (const view of this.#views.values()) if (this.#ownerOf(view) !== view.owner) this.#ask(view, now);
   }
 
+  /** The owner ignores requests until it serves the channel. */
+  askIfUnanswered(channel: string, now: number): void {
+    const view = this.#views.get(channel);
+    if (view !== undefined && this.#unanswered.has(view)) this.#ask(view, now);
+  }
+
   tick(now: number): void {
     for (const [view, askAgainAt] of this.#unanswered) if (now >= askAgainAt) this.#ask(view, now);
   }

@@ -80,6 +80,10 @@ export class Rosters {
     }
   }
 
+  onServed(now: number): void {
+    this.#movedAt = now;
+  }
+
   onTable(now: number): void {
     this.#movedAt = now;
     for (const roster of this.#rosters.values()) {
