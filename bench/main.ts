@@ -11,7 +11,7 @@ import { ResultFiles } from './harness/report.js';
 import { SYSTEMS } from './peers/registry.js';
 import type { ComparedSystem } from './peers/system.js';
 import { WORKLOADS } from './workloads/registry.js';
-import { SCALE_CASES } from './workloads/scale/cases.js';
+import { onAtMost, SCALE_CASES } from './workloads/scale/cases.js';
 import { runScale } from './workloads/scale/scale.js';
 import type { WorkloadOptions } from './workloads/workload.js';
 
@@ -20,6 +20,7 @@ interface Options extends WorkloadOptions {
   readonly peers: readonly string[];
   readonly workload: readonly string[];
   readonly case: readonly string[];
+  readonly nodes?: number;
   readonly runs: number;
   readonly page: string;
   readonly summary?: boolean;
@@ -43,6 +44,7 @@ const command = benchmark('bench', 'Measures halod and other systems on the same
     workloadNames,
   )
   .option('--case <NAMES>', `cases of ${SCALE}, separated by commas; all unless given`, oneOrMore(caseNames), caseNames)
+  .option('--nodes <N>', `the most nodes that a case of ${SCALE} starts with, before one joins`, wholeNumber(1))
   .option('--runs <N>', 'runs of each workload with each system', wholeNumber(1), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 6)
   .option('--users <N>', 'users of unicast, latency and growth', wholeNumber(1), 1_000)
@@ -101,6 +103,8 @@ await run<Options>(command, async (options) => {
   }
   const isCompared = options.workload.every((name) => name === SCALE) || (await compare(options));
   if (!options.workload.includes(SCALE)) return isCompared;
-  const cases = SCALE_CASES.filter(({ name }) => options.case.includes(name));
+  const cases = SCALE_CASES.filter(({ name }) => options.case.includes(name)).map((each) =>
+    onAtMost(options.nodes ?? each.nodes, each),
+  );
   return (await runScale(cases, originOf(command), options)) && isCompared;
 });

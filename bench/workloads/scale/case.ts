@@ -12,6 +12,8 @@ export interface ScaleCase {
   /** The case also runs at ten times this size. */
   readonly usualSize: number;
   readonly nodes: number;
+  /** What the size counts is spread over the nodes. If not, each node holds all of it. */
+  readonly isSpread?: boolean;
   /** Options of `halod start` for every node. */
   options?(size: number): readonly string[] | Promise<readonly string[]>;
   /** Whether the nodes keep their history on disk. */

@@ -10,6 +10,13 @@ import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.
 import { backup, handover, joining, newChannels } from './cases/moving-history.js';
 import { presence } from './cases/presence.js';
 
+/** The case on fewer nodes, so that each can have a core of its own. Each node has as many readers as before. */
+export function onAtMost(nodesMax: number, scaleCase: ScaleCase): ScaleCase {
+  const { usualSize, nodes, isSpread } = scaleCase;
+  if (nodes <= nodesMax) return scaleCase;
+  return { ...scaleCase, nodes: nodesMax, usualSize: isSpread ? (usualSize * nodesMax) / nodes : usualSize };
+}
+
 export const SCALE_CASES: readonly ScaleCase[] = [
   crowd,
   users,

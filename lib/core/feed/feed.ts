@@ -37,8 +37,8 @@ export class Feed {
   readonly channel: string;
   readonly slot: Slot;
   upstream: Upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
-  /** When the feed last lost its source, or failed to get one. */
-  interruptedAt = -1;
+  /** When the feed last lost its source, or failed to get one. No integer at first, or V8 would rebuild all feeds at a join. */
+  interruptedAt = Number.NEGATIVE_INFINITY;
   /** The last other node that streamed to this feed. */
   lastOwner: NodeId | null = null;
   /** The owner has changed. The new owner may send messages again that the previous one had in another log. */

@@ -161,8 +161,10 @@ export class Feeds {
 
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
-    const feed = this.#queued.size === 0 ? undefined : this.#feeds.get(channel);
-    if (feed !== undefined && this.#queued.has(feed)) this.#open(feed, now);
+    const feed = this.#queued.size + this.#toRevisit.size === 0 ? undefined : this.#feeds.get(channel);
+    if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
+    // a feed of this node's own channel must not read while entries are being stored
+    if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
   }
 
   // changes of the table and of peers

@@ -33,6 +33,9 @@ export class LocalReaders {
   readonly #leavingAnonymous = new Deque<number>();
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
+  /** Versions of the last complete report, and in the last request of the owner. */
+  #completeVersion = Number.POSITIVE_INFINITY;
+  #namedVersion = 0;
   /** Users who have come, changed or gone since the last report. */
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
@@ -114,13 +117,18 @@ export class LocalReaders {
     return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0;
   }
 
-  /** `version`: of the last report that the owner has. If that is not the newest, sends a complete new one. */
+  /** `version`: of the last report that the owner has. If it lacks later ones, sends a complete new one. */
   syncOwner(version: number, send: Send): void {
-    if (version === this.#version) return;
+    // they may be on their way. If they are lost, the owner names the same version again
+    const mayHaveCrossed =
+      version >= this.#completeVersion && version < this.#version && version !== this.#namedVersion;
+    this.#namedVersion = version;
+    if (version === this.#version || mayHaveCrossed) return;
     const { channel } = this;
     const all = [...this.#users].map(([user, localUser]) => this.#refresh(user, localUser));
     this.#changed.clear();
     this.#version = this.#nextVersion();
+    this.#completeVersion = this.#version;
     this.#reportedAnonymous = this.#anonymousCount;
     const users = all.slice(0, LIMITS.presenceReportUsers);
     send(this.tracker, { type: 'readers', channel, version: this.#version, users, anonymous: this.#anonymousCount });

@@ -63,7 +63,7 @@ export class Rosters {
   onReport(from: NodeId, m: RosterReport, now: number): void {
     const roster = this.#rosters.get(m.channel);
     if (roster === undefined) return;
-    if (!roster.onReport(from, m, now)) this.#ask(roster, [from]);
+    if (!roster.onReport(from, m, now)) this.#ask(roster, [from], 0);
     this.#pending.add(roster);
   }
 
@@ -95,7 +95,7 @@ export class Rosters {
     for (const roster of this.#pending) if (!roster.sendDue(now)) this.#pending.delete(roster);
   }
 
-  /** Tells each node with readers which of its reports arrived last. If that is not its latest, it sends a complete new one. */
+  /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
   renew(now: number): Generator<number, void> {
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: RENEWAL_COST,
@@ -125,11 +125,12 @@ export class Rosters {
     return [this.#ports.self, ...this.#ports.peersReading(channel)];
   }
 
-  #ask(roster: Roster, nodes: readonly NodeId[]): void {
+  /** With `version` 0 the nodes send complete reports in any case. */
+  #ask(roster: Roster, nodes: readonly NodeId[], version?: 0): void {
     const { channel } = roster;
     for (const node of nodes) {
       roster.asked.add(node);
-      this.#ports.send(node, { type: 'track', items: [{ channel, version: roster.reportVersionOf(node) }] });
+      this.#ports.send(node, { type: 'track', items: [{ channel, version: version ?? roster.reportVersionOf(node) }] });
     }
   }
 }

@@ -15,7 +15,7 @@ const PUBLISH_PAUSE_MS = 1_000;
 const CALM_MESSAGES = 3;
 const MESSAGES_MAX = 60;
 
-const READERS = { unit: 'moved reader', sizeName: 'readers', usualSize: 3_000, nodes: 3 };
+const READERS = { unit: 'moved reader', sizeName: 'readers', usualSize: 3_000, nodes: 3, isSpread: true };
 
 /** All readers first connect to the same node. */
 export const crowd: ScaleCase = {

@@ -21,6 +21,7 @@ export const events: ScaleCase = {
   sizeName: 'users',
   usualSize: 3_000,
   nodes: 3,
+  isSpread: true,
   options: async () => ['--events-url', await startApp(), '--events-secret', 'a secret that only this benchmark uses'],
   run: (bed, size) =>
     bed.measure(async () => {

@@ -11,6 +11,7 @@ export const fanout: ScaleCase = {
   sizeName: 'readers',
   usualSize: 3_000,
   nodes: 3,
+  isSpread: true,
   async run(bed, size) {
     const room = await Room.fill(bed, size, 'users');
     const measurement = await bed.measure(async () => {

@@ -13,6 +13,7 @@ export const leaving: ScaleCase = {
   sizeName: 'readers',
   usualSize: 3_000,
   nodes: 3,
+  isSpread: true,
   async run(bed, size) {
     const room = await Room.fill(bed, size, 'users');
     const clients = async () => sum(await room.clientsPerNode());

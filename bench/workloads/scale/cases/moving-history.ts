@@ -61,8 +61,7 @@ export const handover: ScaleCase = {
   async run(bed, size) {
     await beginChannels(bed, size);
     return bed.measure(async () => {
-      await bed.addNode();
-      await bed.cluster.drain('n4');
+      await bed.cluster.drain((await bed.addNode()).name);
       return size;
     });
   },

@@ -12,6 +12,7 @@ export const presence: ScaleCase = {
   sizeName: 'users',
   usualSize: 1_000,
   nodes: 3,
+  isSpread: true,
   async run(bed, size) {
     await Room.fill(bed, size, 'users');
     let wrong = 0;
