@@ -13,6 +13,7 @@ import { coreOptions } from '../node/core-options.js';
 import type { SeedRefusal } from '../node/links/link-warnings.js';
 import { Node } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
+import { tuneGarbageCollector } from './garbage-collector.js';
 import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
 import { joinGroup, runWorkers } from './workers.js';
 
@@ -24,6 +25,7 @@ const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
   const { options, json } = await resolveOptions({ flags, environment: process.env, configFile });
   if (options.workers > 1 && cluster.isPrimary) return runWorkers(options, json);
+  tuneGarbageCollector();
   const startedAt = performance.now();
   let fail!: (error: Error) => void;
   const node = new Node(
