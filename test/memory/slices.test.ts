@@ -98,3 +98,28 @@ test('after a stop, waiting and later work runs to its end', (t) => {
   slices.add(work());
   t.is(done, 6);
 });
+
+test('background work rests for three times as long as its slice took, and other work goes on meanwhile', (t) => {
+  let [now, background, other] = [0, 0, 0];
+  const slices = new Slices(
+    () => undefined,
+    () => now,
+  );
+  const slowStep = () => {
+    background++;
+    now += 2;
+  };
+  slices.job(
+    () => steps(3, 1, slowStep),
+    () => true,
+  )();
+  slices.run(now);
+  t.deepEqual([background, slices.nextWakeAt()], [1, 8]);
+  slices.add(steps(5, 1, () => other++));
+  slices.run(7);
+  t.deepEqual([background, other], [1, 5]);
+  slices.run(8);
+  t.is(background, 2);
+  slices.stop();
+  t.deepEqual([background, slices.nextWakeAt()], [3, Number.POSITIVE_INFINITY]);
+});

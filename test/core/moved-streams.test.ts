@@ -1,0 +1,66 @@
+/** A node joins while thousands of users read channels of their own, half of which move to it. */
+import test from 'ava';
+import { decodeFrame } from '../../lib/wire/peer-frame.js';
+import { encodeRouting } from '../../lib/wire/routing.js';
+import { TestCluster } from './cluster.js';
+
+const SLOTS = 16_384;
+const USERS = 6_000;
+const [INTEREST] = encodeRouting({ type: 'interest', channel: '', streamId: 0, after: 'now' });
+const [FEED_START] = encodeRouting({ type: 'feed-start', channel: '', streamId: 0, position: '', recovered: true });
+const [FEED_END] = encodeRouting({ type: 'feed-end', channel: '', streamId: 0 });
+
+/** Returns when the first node has adopted the table with the new node. */
+function joinUnderUsers() {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { slots: SLOTS, sessionsPerSecond: 1e6 });
+  const first = cluster.nodes[0]!;
+  const sinks = Array.from({ length: USERS }, (_, i) => cluster.connect(first, `u${i}`, { relay: true }).sink);
+  cluster.run(1_000);
+  const counts = { asked: 0, started: 0, refused: 0, unansweredMax: 0 };
+  cluster.onOutput = (_, frame) => {
+    for (const [type] of frame === null ? [] : decodeFrame(frame).messages) {
+      if (type === INTEREST) counts.asked++;
+      if (type === FEED_START) counts.started++;
+      if (type === FEED_END) counts.refused++;
+    }
+    counts.unansweredMax = Math.max(counts.unansweredMax, counts.asked - counts.started - counts.refused);
+  };
+  cluster.start({ seeds: [0], slots: SLOTS });
+  cluster.runUntil(() => first.core.placement.table.members.length === 2, 5_000);
+  const moved = [...sinks.keys()].filter((i) => first.core.locate(`@u${i}`).owner.id !== first.core.id);
+  return { cluster, first, sinks, counts, moved };
+}
+
+test('streams are requested a few at a time, each once', (t) => {
+  const { cluster, counts, moved } = joinUnderUsers();
+  cluster.run(2_000);
+  t.true(moved.length > USERS / 3);
+  t.deepEqual(counts, { asked: moved.length, started: moved.length, refused: 0, unansweredMax: 32 });
+});
+
+test('a message for the last of them does not wait for the other streams', (t) => {
+  const { cluster, first, sinks, counts, moved } = joinUnderUsers();
+  const last = moved.at(-1)!;
+  cluster.publish(first, `@u${last}`, 'hello');
+  cluster.runUntil(() => sinks[last]!.entries.length > 0, 2_000);
+  t.true(counts.asked < moved.length / 10, `${counts.asked} streams were requested`);
+  cluster.run(2_000);
+  t.deepEqual(
+    sinks[last]!.entries.map(({ data }) => data),
+    ['hello'],
+  );
+});
+
+test('the history of a slot that has not had its turn is read without waiting for the others', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { slots: SLOTS });
+  const { core } = cluster.start({ seeds: [0], slots: SLOTS });
+  const served = () => core.channels.copies.servedSlots().length;
+  cluster.runUntil(() => served() > 0, 5_000);
+  const channels = Array.from({ length: 200 }, (_, i) => `c${i}`).map((channel) => core.locate(channel));
+  const late = channels.find(({ slot, owner }) => slot > SLOTS * 0.9 && owner.id === core.id)!;
+  core.history(late.channel, '', 1, () => {}, cluster.now);
+  cluster.runUntil(() => core.channels.serves(late.slot), 2_000);
+  t.true(served() < SLOTS / 20, `${served()} slots`);
+});
