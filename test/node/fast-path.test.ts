@@ -148,6 +148,29 @@ test('requests that do not wait for the answer before them are answered in order
   );
 });
 
+test('a body that ends too early is refused', async (t) => {
+  const { socket, answers } = await dial(t, await startNode(t));
+  socket.end(publish(MESSAGE).slice(0, -3));
+  await within(once(socket, 'close'), 'the end of the connection');
+  t.regex(answers()[0]!, /^HTTP\/1\.1 400 .*"bad-request"/s);
+});
+
+test('without the API key, a turn takes no more publishes than it has time for', async (t) => {
+  const node = await startNode(t);
+  const connections = await Promise.all(Array.from({ length: 20 }, () => dial(t, node)));
+  const store = node.core.publish.bind(node.core);
+  let [inTurn, inTurnMax] = [0, 0];
+  node.core.publish = (...args) => {
+    if (++inTurn === 1) setImmediate(() => (inTurn = 0));
+    inTurnMax = Math.max(inTurnMax, inTurn);
+    // uses up the time of a turn
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6);
+    store(...args);
+  };
+  await Promise.all(connections.map(({ ask }) => ask(publish(MESSAGE))));
+  t.true(inTurnMax <= 3, `${inTurnMax} in one turn`);
+});
+
 test('an idle connection is closed after the idle timeout', async (t) => {
   const { socket, ask } = await dial(t, await startNode(t, { idleTimeoutMs: 1_000 }));
   t.regex(await ask(publish(MESSAGE)), /Keep-Alive: timeout=1\r\n/);

@@ -16,7 +16,7 @@ import { ClientSocket } from '../transports/client-socket.js';
 import type { UpgradeRequest } from '../transports/upgrade-request.js';
 import { WebSocketConnection } from '../transports/websocket.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals.js';
-import { LastAnswers, type OtherRequests } from './last-answers.js';
+import { type FastPathRequests, LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
 import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
@@ -35,7 +35,7 @@ const MONITORING_PATHS = /^\/(?:livez|readyz|metrics)\b/;
 /** What the endpoint needs from the server that has the port. */
 export interface EndpointPorts {
   readonly keeper: SocketKeeper;
-  readonly otherRequests?: OtherRequests;
+  readonly fastPath?: FastPathRequests;
   /** False if the port cannot make room for another connection. */
   hasRoom(): boolean;
   /** @throws HalodError if the sender may not connect as a node */
@@ -63,7 +63,7 @@ export class HttpEndpoint {
 
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
-    this.lastAnswers = new LastAnswers(ports.otherRequests);
+    this.lastAnswers = new LastAnswers(ports.fastPath);
     this.#clientSockets = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
       WebSocket: ClientSocket,

@@ -1,13 +1,13 @@
 /**
  * Serves the two most frequent requests (simple-http.ts) without `node:http`, whose streams and events cost more than storing a
- * message does: publishes of apps, and upgrades. Every connection starts here. With the first other request, or a publish that would
- * be refused, it goes to `node:http` for good, with all bytes that have not been handled.
+ * message does: publishes of apps, and upgrades. Every connection starts here. With the first other request, or one that is refused
+ * as a whole, it goes to `node:http` for good, with all bytes that have not been handled.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
-import type { HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { storePublishes } from './publish.js';
@@ -24,7 +24,7 @@ export interface FastPathPorts {
   readonly keeper: SocketKeeper;
   /** How long a connection may be idle between two requests. */
   readonly idleMs: number;
-  /** How long to wait for the first bytes, or for the rest of a body. Then the time limits of `node:http` begin. */
+  /** How long to wait for the first bytes, or for the rest of a body. Only then do the time limits of `node:http` begin. */
   readonly patienceMs: number;
   /** Null until the node answers requests. */
   context(): NodeContext | null;
@@ -61,7 +61,7 @@ export class FastPath {
   }
 }
 
-/** A publish whose body is arriving. */
+/** A publish that has not been passed to the core yet. */
 interface Arriving {
   readonly bodyStart: number;
   readonly bodyEnd: number;
@@ -74,47 +74,43 @@ interface Arriving {
 
 class FastConnection {
   readonly socket: Socket;
-  state: 'new' | 'reading' | 'storing' | 'idle' | 'gone' = 'new';
+  /** `ended`: the connection closes, or others serve it now. */
+  state: 'new' | 'reading' | 'storing' | 'idle' | 'ended' = 'new';
   readonly #parent: FastPath;
   #arriving: Arriving | null = null;
-  #isLocal: boolean | undefined;
+  #hasAddressLimits: boolean | undefined;
 
   constructor(socket: Socket, parent: FastPath) {
     this.socket = socket;
     this.#parent = parent;
-    socket.on('data', this.#onData).on('timeout', this.#onTimeout).on('close', this.#forget);
-    socket.on('end', end).on('error', destroy).setTimeout(parent.ports.patienceMs);
+    socket.on('data', this.#onData).on('end', this.#onEnd).on('timeout', this.#onTimeout).on('close', this.#end);
+    socket.on('error', destroy).setTimeout(parent.ports.patienceMs);
   }
 
   readonly #onData = (chunk: Buffer): void => {
-    if (this.state === 'gone') return;
+    if (this.state === 'ended') return;
     // the client has not waited for the answer, so `node:http` continues after it
     if (this.state === 'storing') return this.socket.pause().unshift(chunk);
-    const context = this.#parent.ports.context();
+    const { ports } = this.#parent;
+    const context = ports.context();
     // `node:http` limits the memory for answers that a client does not read
     if (context === null || this.socket.writableLength > 0) return this.#handOver(chunk);
     if (this.#arriving !== null) return this.#receive(this.#arriving, chunk, context);
     const head = readSimpleHead(chunk);
     if (head?.kind === 'upgrade') return this.#upgrade(head, chunk);
-    const access = head === null ? null : this.#admit(head, context);
+    const access = head === null ? null : this.#accessOf(head, context);
     if (head === null || access === null) return this.#handOver(chunk);
-    if (this.state === 'new') this.socket.setTimeout(this.#parent.ports.idleMs + IDLE_EXTRA_MS);
+    if (context.authenticator.trustsEveryone) ports.keeper.release(this.socket);
+    else ports.keeper.keep(this.socket);
+    if (this.state === 'new') this.socket.setTimeout(ports.idleMs + IDLE_EXTRA_MS);
     this.state = 'reading';
     const bodyEnd = head.length + announcedBytes(head);
     this.#arriving = { bodyStart: head.length, bodyEnd, access, chunks: [], bytes: 0, timer: undefined };
     this.#receive(this.#arriving, chunk, context);
   };
 
-  #receive(arriving: Arriving, chunk: Buffer, context: NodeContext): void {
-    arriving.chunks.push(chunk);
-    arriving.bytes += chunk.length;
-    if (arriving.bytes >= arriving.bodyEnd) this.#store(arriving, context);
-    else arriving.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.patienceMs);
-  }
-
   /** Null unless the sender is an app for which there is nothing to count, to check or to ask. */
-  #admit(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
-    const { socket } = this;
+  #accessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
     if (headers.origin !== undefined) return null;
     try {
@@ -122,10 +118,9 @@ class FastConnection {
       const credentials = credentialsFrom(head, NO_QUERY);
       if (authenticator.trustsEveryone) {
         if (headers['x-forwarded-for'] !== undefined) return null;
-        this.#isLocal ??= !quotas.limitsAddressOf({ socket, headers });
-        if (!this.#isLocal || !origins.allowsHost(head)) return null;
-      } else if (authenticator.isApiKey(credentials.bearer)) this.#parent.ports.keeper.keep(socket);
-      else return null;
+        this.#hasAddressLimits ??= quotas.limitsAddressOf({ socket: this.socket, headers });
+        if (this.#hasAddressLimits || !origins.allowsHost(head)) return null;
+      } else if (!authenticator.isApiKey(credentials.bearer)) return null;
       const access = authenticator.authenticate(credentials) as Access;
       return publishHook.appliesTo(access) ? null : access;
     } catch {
@@ -133,20 +128,34 @@ class FastConnection {
     }
   }
 
-  #store({ bodyStart, bodyEnd, access, chunks, bytes, timer }: Arriving, context: NodeContext): void {
+  #receive(arriving: Arriving, chunk: Buffer, context: NodeContext): void {
+    arriving.chunks.push(chunk);
+    arriving.bytes += chunk.length;
+    // with more bytes, the client has not waited for the answer
+    if (arriving.bytes > arriving.bodyEnd) return this.#handOver();
+    if (arriving.bytes < arriving.bodyEnd) {
+      arriving.timer ??= setTimeout(() => this.#handOver(), this.#parent.ports.patienceMs);
+      return;
+    }
+    clearTimeout(arriving.timer);
+    this.state = 'storing';
+    if (context.authenticator.trustsEveryone) context.quotas.turnBudget.run('', () => this.#store(arriving, context));
+    else this.#store(arriving, context);
+  }
+
+  #store({ bodyStart, access, chunks }: Arriving, context: NodeContext): void {
+    if (this.state === 'ended') return;
     // if the process was suspended for long, the request may be too old to handle
     if (context.wasStalled()) return void this.socket.destroy();
-    // with more bytes, the client has not waited for the answer
-    const call = bytes === bodyEnd ? tryRead(joined(chunks).subarray(bodyStart)) : null;
+    const call = tryRead(joined(chunks).subarray(bodyStart));
     if (call === null) return this.#handOver();
-    clearTimeout(timer);
     this.#arriving = null;
-    this.state = 'storing';
     context.stats.httpRequests++;
     context.stats.publishesHttp += call.items.length;
     try {
       storePublishes(call, access, context, this.answer);
     } catch (error) {
+      context.stats.httpErrors++;
       this.answer(context.boundary.handleError(error));
     }
   }
@@ -155,16 +164,25 @@ class FastConnection {
     if (this.state !== 'storing' && this.state !== 'reading') return;
     const { socket } = this;
     const { ports, closesAfterAnswers } = this.#parent;
+    const hasNextRequest = socket.isPaused();
     ports.keeper.release(socket);
-    if (closesAfterAnswers || !socket.writable) {
-      this.#forget();
-      return socket.writable ? endWithTimeout(socket.resume(), publishAnswer(answer, null)) : undefined;
+    if (!socket.writable) return this.#end();
+    // the rest of a body that was not read must not be taken for a request
+    if (this.#arriving !== null || (closesAfterAnswers && !hasNextRequest)) {
+      this.#end();
+      return endWithTimeout(socket.resume(), publishAnswer(answer, null));
     }
     this.state = 'idle';
     socket.write(publishAnswer(answer, ports.idleMs));
-    if (socket.isPaused()) this.#handOver();
+    if (hasNextRequest) this.#handOver();
   };
 
+  readonly #onEnd = (): void => {
+    if (this.state === 'reading') this.answer(new HalodError('bad-request', 'the body is shorter than its length'));
+    else this.socket.end();
+  };
+
+  /** The other states have time limits of their own: `patienceMs`, and the deadline of a publish. */
   readonly #onTimeout = (): void => {
     if (this.state === 'new') this.#handOver();
     else if (this.state === 'idle') this.socket.destroy();
@@ -172,7 +190,7 @@ class FastConnection {
 
   #upgrade(head: SimpleHead, chunk: Buffer): void {
     const { socket } = this;
-    this.#letGo();
+    this.#stopListening();
     // as `node:http` does, so that the next listener for data starts the flow again
     (socket as { readableFlowing: boolean | null }).readableFlowing = null;
     this.#parent.ports.onUpgrade(upgradeRequestOf(head, socket), socket, chunk.subarray(head.length));
@@ -180,23 +198,25 @@ class FastConnection {
 
   #handOver(...newChunks: Buffer[]): void {
     const { socket } = this;
+    // nothing can be put back after the end, and no answer could be sent
+    if (socket.readableEnded) return void socket.destroy();
     const unread = joined([...(this.#arriving?.chunks ?? []), ...newChunks]);
-    this.#letGo();
+    this.#stopListening();
     this.#parent.ports.handOver(socket);
     socket.resume();
     if (unread.length > 0) socket.unshift(unread);
   }
 
-  #letGo(): void {
-    this.#forget();
-    this.socket.off('data', this.#onData).off('timeout', this.#onTimeout).off('close', this.#forget);
-    this.socket.off('end', end).off('error', destroy);
+  #stopListening(): void {
+    this.#end();
+    this.socket.off('data', this.#onData).off('end', this.#onEnd).off('timeout', this.#onTimeout);
+    this.socket.off('close', this.#end).off('error', destroy);
   }
 
-  readonly #forget = (): void => {
+  readonly #end = (): void => {
     clearTimeout(this.#arriving?.timer);
     this.#arriving = null;
-    this.state = 'gone';
+    this.state = 'ended';
     this.#parent.connections.delete(this);
   };
 }
@@ -211,10 +231,6 @@ function tryRead(body: Buffer): PublishCall | null {
 
 function joined(chunks: readonly Buffer[]): Buffer {
   return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
-}
-
-function end(this: Socket): void {
-  this.end();
 }
 
 function destroy(this: Socket): void {

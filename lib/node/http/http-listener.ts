@@ -63,7 +63,7 @@ export class HttpListener {
     });
     this.endpoint = new HttpEndpoint({
       keeper: this.#sockets,
-      otherRequests: this.#fastPath,
+      fastPath: this.#fastPath,
       hasRoom: () => true,
       checkNode: ({ socket }) => this.#tls?.checkNodeCertificate(socket),
     });
@@ -81,7 +81,7 @@ export class HttpListener {
       this.#tls = new TlsTerminator(certificate, (socket) => this.#accept(socket));
       this.#netServer = this.#tls.server;
     }
-    avoidSocketClasses();
+    avoidHiddenClasses();
     const server = this.#netServer;
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -102,7 +102,9 @@ export class HttpListener {
 
   #accept(socket: Socket): void {
     this.#sockets.add(socket);
-    this.#fastPath.accept(socket);
+    // `acceptSocket` takes any stream
+    if (socket instanceof Socket) this.#fastPath.accept(socket);
+    else this.#server.emit('connection', socket);
   }
 
   #closeIdle(): void {
@@ -147,10 +149,10 @@ export class HttpListener {
 }
 
 /**
- * Node's `Socket` spreads its options and then adds fields. For that, the V8 of Node 20 creates new classes each time, which takes a
+ * Node's `Socket` spreads its options and then adds fields. For that, the V8 of Node 20 creates new hidden classes each time, which takes a
  * tenth of a connection's cost, until it has seen options of many shapes. So it is shown some.
  */
-function avoidSocketClasses(): void {
+function avoidHiddenClasses(): void {
   for (let shape = 0; shape < 24; shape++) new Socket({ [`shape${shape}`]: true });
 }
 

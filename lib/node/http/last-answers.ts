@@ -24,20 +24,20 @@ function isWorthWaitingFor({ headersSent, writableEnded, req }: ServerResponse):
 }
 
 /** Requests that have no `ServerResponse`. */
-export interface OtherRequests {
+export interface FastPathRequests {
   closesAfterAnswers: boolean;
   readonly hasUnanswered: boolean;
   timeOutUnanswered(): void;
 }
 
 export class LastAnswers {
-  readonly #others: OtherRequests | undefined;
+  readonly #fastPath: FastPathRequests | undefined;
   /** Answers that are not completely sent, by connection. */
   readonly #unanswered = new Map<Socket, Set<ServerResponse>>();
   #closesAfterAnswers = false;
 
-  constructor(others?: OtherRequests) {
-    this.#others = others;
+  constructor(fastPath?: FastPathRequests) {
+    this.#fastPath = fastPath;
   }
 
   onRequest({ socket }: IncomingMessage, response: ServerResponse): void {
@@ -64,7 +64,7 @@ export class LastAnswers {
   /** From now on the last answer closes its connection, so that HTTP clients move to other nodes without an error. */
   closeAfterAnswers(): void {
     this.#closesAfterAnswers = true;
-    if (this.#others !== undefined) this.#others.closesAfterAnswers = true;
+    if (this.#fastPath !== undefined) this.#fastPath.closesAfterAnswers = true;
     for (const unanswered of this.#unanswered.values()) {
       const last = [...unanswered].at(-1);
       if (last !== undefined) setConnection(last, 'close');
@@ -72,7 +72,7 @@ export class LastAnswers {
   }
 
   get hasUnanswered(): boolean {
-    return this.#responses.some(isWorthWaitingFor) || this.#others?.hasUnanswered === true;
+    return this.#responses.some(isWorthWaitingFor) || this.#fastPath?.hasUnanswered === true;
   }
 
   get #responses(): ServerResponse[] {
@@ -87,7 +87,7 @@ export class LastAnswers {
       await pause(CHECK_INTERVAL_MS);
       quietChecks = this.hasUnanswered ? 0 : quietChecks + 1;
     }
-    this.#others?.timeOutUnanswered();
+    this.#fastPath?.timeOutUnanswered();
     for (const response of this.#responses) {
       // `timeout` says that the request may have had its effect
       if (!response.headersSent)
