@@ -70,3 +70,12 @@ test('in a container that is limited to half a core, half a core counts as full 
   t.is(availableCpu('400000 100000\n'), 1, 'a node uses one core even if there are four');
   t.is(availableCpu('max 100000\n'), 1);
 });
+
+test('fewer nodes than copies are only called enough for the load alone', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  cluster.run(2 * REPORT_INTERVAL_MS);
+  const { why, load } = cluster.nodes[0]!.core.cluster().wanted;
+  t.regex(why, /^the load fits/);
+  t.regex(load.why, /^1 node would be enough/);
+});

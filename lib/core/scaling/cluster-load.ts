@@ -80,9 +80,13 @@ export class ClusterLoad {
     // the current number of nodes, unless the load needs more, or fewer were `enough` for long (0: not known yet)
     const needed = Math.max(atLeast, enough === 0 ? live.length : Math.min(live.length, enough));
     const uses = reports.map((report) => report.use);
-    const load = { nodes: needed, why: explain({ nodes: needed, uses, live: live.length, copies: this.#copies }) };
+    const finding = { nodes: needed, uses, live: live.length, copies: this.#copies };
+    const load = { nodes: needed, why: explain(finding) };
     const nodes = Math.max(needed, this.#copies);
-    const why = nodes === needed ? load.why : `each message is kept on ${nodes} nodes, and the load needs no more`;
+    const why =
+      nodes === needed
+        ? explain(finding, this.#copies)
+        : `each message is kept on ${nodes} nodes, and the load needs no more`;
     return { nodes, why, load, moves: Math.abs(nodes - live.length) / Math.max(nodes, live.length) };
   }
 

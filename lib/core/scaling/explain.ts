@@ -18,15 +18,16 @@ const NAMES: Readonly<Record<Resource, string>> = {
   history: 'memory for history',
 };
 
-export function explain(finding: Finding): string {
-  return `${summary(finding)}: ${fullestText(finding.uses)}`;
+/** `nodesMin`: fewer nodes are never called enough. */
+export function explain(finding: Finding, nodesMin = 1): string {
+  return `${summary(finding, nodesMin)}: ${fullestText(finding.uses)}`;
 }
 
-function summary({ nodes, live, copies, uses }: Finding): string {
+function summary({ nodes, live, copies, uses }: Finding, nodesMin: number): string {
   if (nodes > live) return `too much for ${nodesText(live)}`;
   if (nodes < live) return `${nodesText(nodes)} would have been enough for a while`;
   if (neededNodes(uses, copies).nodes > live) return `too much for ${nodesText(live)}, if it lasts`;
-  const enough = neededNodes(uses, copies, FILL_AFTER_SHRINKING).nodes;
+  const enough = Math.max(nodesMin, neededNodes(uses, copies, FILL_AFTER_SHRINKING).nodes);
   return enough < live ? `${nodesText(enough)} would be enough, if it lasts` : 'the load fits';
 }
 
