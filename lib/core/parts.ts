@@ -268,7 +268,7 @@ export class Parts {
       ownerOf: (slot: Slot) => this.placement.table.ownerOf(slot),
       serves: (slot) => this.channels.serves(slot),
       hurry: (slot, now) => this.channels.hurry(slot, now),
-      onTakenOver: (channel, now) => this.presence.onTakenOver(channel, now),
+      onFeedMovedHere: (channel, now) => this.presence.onFeedMovedHere(channel, now),
       holdsCopy: (slot) => this.placement.table.holdersOf(slot).includes(this.#options.membership.id),
       hasNews: (channel, after) =>
         this.channels.store.channel(channel)?.parts.some(({ log, last }) => last > (after.get(log.id) ?? 0)) ?? false,

@@ -1,10 +1,8 @@
-/** When a peer gets the next step of its backlog. */
+/** When a joining peer gets the next step of its backlog. */
 import test from 'ava';
 import { Peer } from '../../lib/core/channel/peer.js';
 import type { SlotState } from '../../lib/core/channel/slot.js';
 import type { NodeId } from '../../lib/wire/ids.js';
-
-const REST = { factor: 8, msMax: 40 };
 
 /** A peer with a backlog, whose fastest confirmation took `roundTripMs`. */
 function peerAt(roundTripMs: number): Peer {
@@ -17,7 +15,7 @@ function peerAt(roundTripMs: number): Peer {
 }
 
 function sendStep(peer: Peer, number: number, sentAt: number): void {
-  peer.onSent({ number, bytes: 1_000, backlogBytes: 1_000, rest: REST, sentAt, lastEntries: [], delegated: [] });
+  peer.onSent({ number, bytes: 1_000, backlogBytes: 1_000, sentAt, lastEntries: [], delegated: [] });
   peer.pauseBacklog(sentAt + 6);
 }
 
@@ -29,7 +27,16 @@ test('the later a step is confirmed, the longer the next one waits, up to a limi
     peer.takeConfirmed(2, 100 + tookMs);
     return peer.backlogAt - 100;
   };
-  t.deepEqual([1, 3, 50].map(nextAfter), [6, 3 + 16, 50 + 40]);
+  t.deepEqual([1, 3, 50].map(nextAfter), [6, 3 + 16, 50 + 25]);
+});
+
+test('a member gets its backlog at full speed, because copies are missing or a drain has a deadline', (t) => {
+  const peer = peerAt(1);
+  peer.setLive(true);
+  sendStep(peer, 2, 100);
+  t.is(peer.backlogAt, 106);
+  peer.takeConfirmed(2, 150);
+  t.is(peer.backlogAt, 106);
 });
 
 test('a long link is filled with steps, and no more', (t) => {

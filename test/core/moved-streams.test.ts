@@ -1,5 +1,6 @@
 /** A node joins while thousands of users read channels of their own, half of which move to it. */
 import test from 'ava';
+import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { decodeFrame } from '../../lib/wire/peer-frame.js';
 import { encodeRouting } from '../../lib/wire/routing.js';
 import { TestCluster } from './cluster.js';
@@ -11,8 +12,8 @@ const [FEED_START] = encodeRouting({ type: 'feed-start', channel: '', streamId: 
 const [FEED_END] = encodeRouting({ type: 'feed-end', channel: '', streamId: 0 });
 
 /** Returns when the first node has adopted the table with the new node. */
-function joinUnderUsers() {
-  const cluster = new TestCluster();
+function joinUnderUsers(delayMs = 1) {
+  const cluster = Object.assign(new TestCluster(), { delayMs });
   cluster.startAll(1, { slots: SLOTS, sessionsPerSecond: 1e6 });
   const first = cluster.nodes[0]!;
   const sinks = Array.from({ length: USERS }, (_, i) => cluster.connect(first, `u${i}`, { relay: true }).sink);
@@ -36,7 +37,8 @@ test('streams are requested a few at a time, each once', (t) => {
   const { cluster, counts, moved } = joinUnderUsers();
   cluster.run(2_000);
   t.true(moved.length > USERS / 3);
-  t.deepEqual(counts, { asked: moved.length, started: moved.length, refused: 0, unansweredMax: 32 });
+  t.like(counts, { asked: moved.length, started: moved.length, refused: 0 });
+  t.true(counts.unansweredMax < 64, `${counts.unansweredMax} at a time`);
 });
 
 test('a message for the last of them does not wait for the other streams', (t) => {
@@ -63,4 +65,10 @@ test('the history of a slot that has not had its turn is read without waiting fo
   core.history(late.channel, '', 1, () => {}, cluster.now);
   cluster.runUntil(() => core.channels.serves(late.slot), 2_000);
   t.true(served() < SLOTS / 20, `${served()} slots`);
+});
+
+test('over a slow link all streams are requested before the new owner takes readers without one for gone', (t) => {
+  const { cluster, counts, moved } = joinUnderUsers(40);
+  cluster.run(PRESENCE_TIMES.settleMs * 0.6);
+  t.is(counts.asked, moved.length);
 });

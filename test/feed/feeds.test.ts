@@ -76,7 +76,7 @@ class FeedHarness {
       ownerOf: () => this.owner,
       holdsCopy: () => this.holdsCopy,
       hurry: () => {},
-      onTakenOver: () => {},
+      onFeedMovedHere: () => {},
       hasNews: () => false,
       serves: () => this.owner === ME,
       isReadable: () => this.owner === ME,

@@ -115,19 +115,19 @@ export class Channels {
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
-    this.#onHoldersChange(!wasPlanned, now);
+    this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
     this.#receiver.answerAsks('all', now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
-    if (this.copies.setNextTable(next)) this.#onHoldersChange(false, now);
+    if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
     const peer = this.copies.connect(id, generation, now);
     this.#takeover.onPeerUp(peer);
-    this.#onHoldersChange(peer.isLive, now);
+    this.#onHoldersChange({ isUrgent: peer.isLive }, now);
   }
 
   onPeerDown(id: NodeId, now: number): void {
@@ -135,7 +135,7 @@ export class Channels {
   }
 
   /** Sends the holders what they lack, and checks again what is committed. */
-  #onHoldersChange(isUrgent: boolean, now: number): void {
+  #onHoldersChange({ isUrgent }: { readonly isUrgent: boolean }, now: number): void {
     this.#updateHolders.start((slot) => {
       this.copies.replicateSlot(slot, now);
       for (const log of slot.logs) this.#delivery.recheckCommit(log);

@@ -12,14 +12,11 @@ import type { WaitingPublish } from './waiting-publish.js';
 
 /** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
-/** It also waits while a confirmation takes this much longer than the fastest did, because the peer has not caught up. */
-const OVERDUE_MS = 2;
-
-/** After a late confirmation, the backlog rests for `factor` times the delay, up to `msMax`. */
-export interface BacklogRest {
-  readonly factor: number;
-  readonly msMax: number;
-}
+/**
+ * A step of the backlog that is confirmed later than the fastest push was much work, or met a busy node. A joining peer then gets the
+ * next one only after `factor` times that delay, up to `msMax`, and none while a confirmation is `overdueMs` late.
+ */
+const LATE_REST = { factor: 8, msMax: 25, overdueMs: 2 } as const;
 
 /** The number of a log's last entry in a push. */
 export interface LastEntry {
@@ -33,7 +30,6 @@ export interface Batch {
   readonly bytes: number;
   /** How many of them are from the backlog. */
   readonly backlogBytes: number;
-  readonly rest: BacklogRest | null;
   readonly sentAt: number;
   readonly lastEntries: readonly LastEntry[];
   /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
@@ -163,9 +159,9 @@ export class Peer implements Replica {
   }
 
   get #isOverdueAtNextStep(): boolean {
-    if (this.#backlogInFlight === 0) return false;
+    if (this.#isLive || this.#backlogInFlight === 0) return false;
     const waitedMs = this.#backlogAt - this.#inFlight.peek()!.sentAt;
-    return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + OVERDUE_MS;
+    return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
   }
 
   /** The slots of the backlog, the oldest first. */
@@ -211,11 +207,11 @@ export class Peer implements Replica {
     return batches;
   }
 
-  #onRoundTrip({ sentAt, rest }: Batch, now: number): void {
+  #onRoundTrip({ sentAt, backlogBytes }: Batch, now: number): void {
     this.#fastestMs = Math.min(this.#fastestMs, now - sentAt);
-    if (rest === null) return;
+    if (this.#isLive || backlogBytes === 0) return;
     const delayMs = now - sentAt - this.#fastestMs;
-    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * rest.factor, rest.msMax));
+    this.#backlogAt = Math.max(this.#backlogAt, now + Math.min(delayMs * LATE_REST.factor, LATE_REST.msMax));
   }
 
   // other messages to send

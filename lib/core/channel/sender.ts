@@ -8,7 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
 import type { ReplicaProgress, SlotLog } from './log.js';
-import type { BacklogRest, LastEntry, Peer } from './peer.js';
+import type { LastEntry, Peer } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
@@ -26,9 +26,6 @@ const SLOT_BYTES = 1_024;
  */
 const BACKLOG_REST_MS = 1;
 const JOINING_REST_MS_PER_NODE = 2;
-/** A step that is confirmed late was much work, or met a busy node. So the next one waits longer. */
-const LATE_REST: BacklogRest = { factor: 2, msMax: 10 };
-const JOINING_LATE_REST: BacklogRest = { factor: 8, msMax: 40 };
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -85,7 +82,6 @@ export class Sender {
       number,
       bytes: bytes.length,
       backlogBytes: bytes.length - awaitedBytes,
-      rest: bytes.length === awaitedBytes ? null : this.#isJoining(peer) ? JOINING_LATE_REST : LATE_REST,
       sentAt: now,
       lastEntries,
       delegated,

@@ -46,9 +46,9 @@ export class Takeover {
   readonly #rounds = new Map<number, Round>();
   /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`. */
   readonly #gained = new Set<Slot>();
-  /** When the last round began, and when the last of all must begin. */
+  /** When the last round began, or the first may begin; and when the last of all must begin. */
   #askedAt = 0;
-  #allAskedAt = 0;
+  #askAllBy = 0;
   readonly #hurried = new Set<Slot>();
   #lastStep: Round | null = null;
   #askAt = Number.POSITIVE_INFINITY;
@@ -90,11 +90,11 @@ export class Takeover {
     const isAtOnce = wasPlanned || this.#copies.livePeers().length === 0;
     this.#askAt = isAtOnce ? now : Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
     this.#askedAt = this.#askAt;
-    this.#allAskedAt = this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
+    this.#askAllBy = this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
     if (isAtOnce) this.#askForGained(now);
   }
 
-  /** Somebody waits for the slot, so it goes before the others. */
+  /** Somebody waits for the slot, so it goes before the others, though not before `takeoverDelayMs` is over. */
   hurry(slot: Slot, now: number): void {
     if (now >= this.#askedAt && this.#gained.has(slot)) this.#hurried.add(slot);
   }
@@ -123,8 +123,8 @@ export class Takeover {
 
   #askForGained(now: number): void {
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
-    const isLast = now >= this.#allAskedAt || this.#copies.livePeers().length === 0;
-    const dueShare = isLast ? 1 : (now - this.#askedAt) / (this.#allAskedAt - this.#askedAt);
+    const isLast = now >= this.#askAllBy || this.#copies.livePeers().length === 0;
+    const dueShare = isLast ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
     const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);
     this.#askedAt = now;
     for (const slot of this.#gained) {

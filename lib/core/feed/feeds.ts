@@ -23,6 +23,7 @@ import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { Feed, LOCAL } from './feed.js';
+import { FeedQueue } from './feed-queue.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 
@@ -37,9 +38,6 @@ export const FEED_TIMES = {
   /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
   startWaitMs: 1_500,
 } as const;
-
-/** While this many requests for streams are unanswered, feeds that can wait do not ask. Messages would queue behind them. */
-const UNANSWERED_MAX = 32;
 
 /** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
 const WAITING_COST = 0.2;
@@ -57,10 +55,7 @@ export class Feeds {
   readonly #feeds = new Map<string, Feed>();
   /** Feeds to check again later: without a source, waiting for the owner's answer, or with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
-  /** Feeds that have lost their stream, and wait for their turn to ask the owner. */
-  readonly #queued = new Set<Feed>();
-  /** Those that had their turn, and have no answer yet. */
-  readonly #asking = new Set<Feed>();
+  readonly #queue = new FeedQueue();
   /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
   readonly #aheadOfOwner = new Map<Feed, number>();
   /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
@@ -161,7 +156,7 @@ export class Feeds {
 
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
-    const feed = this.#queued.size + this.#toRevisit.size === 0 ? undefined : this.#feeds.get(channel);
+    const feed = this.#queue.size + this.#toRevisit.size === 0 ? undefined : this.#feeds.get(channel);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
     if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
@@ -180,7 +175,7 @@ export class Feeds {
       const { upstream } = feed;
       if ((upstream.kind !== 'remote' && upstream.kind !== 'requested') || upstream.node !== peer) continue;
       feed.upstream = { kind: 'none', retryAt: now, backoffMs: 0 };
-      this.#asking.delete(feed);
+      this.#queue.delete(feed);
       feed.interruptedAt = now;
       this.#toRevisit.add(feed);
     }
@@ -192,7 +187,7 @@ export class Feeds {
     if (feed === undefined || upstream === undefined) return;
     if (upstream.kind !== 'requested' && upstream.kind !== 'remote') return;
     if (upstream.node !== from || upstream.streamId !== m.streamId) return;
-    if (this.#asking.delete(feed)) this.#openQueued(now);
+    if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(now);
     switch (m.type) {
       case 'feed-start':
         if (feed.liveReaders.length === 0) this.#restartFrom(feed, parsePosition(m.position));
@@ -231,7 +226,7 @@ export class Feeds {
   }
 
   nextWakeAt(now: number): number {
-    return this.#toRevisit.size + this.#queued.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
+    return this.#toRevisit.size + this.#queue.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
   }
 
   /** Also call it when this node has begun to serve slots. */
@@ -287,29 +282,30 @@ export class Feeds {
     return upstream.kind === 'none' || upstream.node !== this.#ports.ownerOf(slot);
   }
 
-  /** A feed can wait if its readers have started, and this node would notice a message for them. */
   #openOrQueue(feed: Feed, now: number): void {
-    const { slot, hadEphemeral, laggingReaders } = feed;
-    const isRemote = this.#ports.ownerOf(slot) !== this.#ports.self;
-    const canWait = isRemote && !hadEphemeral && laggingReaders.size === 0 && this.#ports.holdsCopy(slot);
-    if (!canWait || this.#ports.hasNews(feed.channel, feed.cursor)) return this.#open(feed, now);
-    this.#queued.add(feed);
+    if (!this.#mayQueue(feed)) return this.#open(feed, now);
+    this.#queue.add(feed, now);
     this.#openQueued(now);
   }
 
+  /** A moved feed can wait if its readers have started, and this node would notice a stored message for them. */
+  #mayQueue({ channel, slot, cursor, lastOwner, hadEphemeral, liveReaders, laggingReaders }: Feed): boolean {
+    const owner = this.#ports.ownerOf(slot);
+    if (owner === this.#ports.self || owner === lastOwner || hadEphemeral || laggingReaders.size > 0) return false;
+    if (!this.#ports.holdsCopy(slot) || this.#ports.hasNews(channel, cursor)) return false;
+    return liveReaders.every((reader) => reader.isClient);
+  }
+
   #openQueued(now: number): void {
-    if (this.#asking.size >= UNANSWERED_MAX) return;
-    let left = UNANSWERED_MAX - this.#asking.size;
-    for (const feed of this.#queued) {
+    for (const feed of this.#queue.take(now)) {
       this.#open(feed, now);
-      if (feed.upstream.kind === 'requested') this.#asking.add(feed);
-      if (--left === 0) return;
+      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
     }
   }
 
   #open(feed: Feed, now: number): void {
-    this.#queued.delete(feed);
     if (feed.upstream.kind === 'requested') return;
+    this.#queue.delete(feed);
     if (this.#ports.serves(feed.slot)) return this.#openLocal(feed, now);
     const owner = this.#ports.ownerOf(feed.slot);
     this.#ports.hurry(feed.slot, now);
@@ -336,7 +332,7 @@ export class Feeds {
       feed.addLagging(reader);
     }
     this.#catchUpAll(feed, now);
-    if (feed.interruptedAt >= 0) this.#ports.onTakenOver(feed.channel, now);
+    if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
   }
 
   /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
@@ -356,8 +352,7 @@ export class Feeds {
 
   #cancelUpstream(feed: Feed): void {
     const { upstream } = feed;
-    this.#queued.delete(feed);
-    this.#asking.delete(feed);
+    this.#queue.delete(feed);
     if (upstream.kind === 'remote' || upstream.kind === 'requested') {
       this.#ports.send(upstream.node, { type: 'interest-drop', channel: feed.channel, streamId: upstream.streamId });
     }

@@ -19,7 +19,7 @@ export interface FeedPorts {
   /** Somebody waits for the slot. If this node is taking it over, it goes before the others. */
   hurry(slot: Slot, now: number): void;
   /** This node now serves a channel that had readers here before. */
-  onTakenOver(channel: string, now: number): void;
+  onFeedMovedHere(channel: string, now: number): void;
   /** Whether this node gets the entries of the slot even without a stream. */
   holdsCopy(slot: Slot): boolean;
   /** Whether this node holds entries of the channel after the position. */

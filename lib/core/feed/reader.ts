@@ -50,6 +50,11 @@ export abstract class FeedReader {
     return false;
   }
 
+  /** True if the reader is a client, and neither another node nor the app itself. */
+  get isClient(): boolean {
+    return false;
+  }
+
   /** `recovered`: the reader misses no message. `hasEnded`: it is at the end of a channel that has ended, so nothing follows. */
   abstract onStart(position: string, recovered: boolean, hasEnded: boolean): void;
   /** The hot path; the entry is the same object for every live reader of the channel. */

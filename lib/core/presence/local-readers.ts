@@ -119,7 +119,7 @@ export class LocalReaders {
 
   /** `version`: of the last report that the owner has. If it lacks later ones, sends a complete new one. */
   syncOwner(version: number, send: Send): void {
-    // they may be on their way. If they are lost, the owner names the same version again
+    // the later reports may be on their way. If they are lost, the owner names the same version again
     const mayHaveCrossed =
       version >= this.#completeVersion && version < this.#version && version !== this.#namedVersion;
     this.#namedVersion = version;

@@ -176,7 +176,7 @@ export class ChannelPresence {
   }
 
   /** This node now serves a channel that had readers here before. */
-  onTakenOver(channel: string, now: number): void {
+  onFeedMovedHere(channel: string, now: number): void {
     this.#views.askIfUnanswered(channel, now);
     this.#observer?.observe(channel, true, now);
   }

@@ -63,7 +63,7 @@ export class Rosters {
   onReport(from: NodeId, m: RosterReport, now: number): void {
     const roster = this.#rosters.get(m.channel);
     if (roster === undefined) return;
-    if (!roster.onReport(from, m, now)) this.#ask(roster, [from], 0);
+    if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
     this.#pending.add(roster);
   }
 
@@ -125,12 +125,14 @@ export class Rosters {
     return [this.#ports.self, ...this.#ports.peersReading(channel)];
   }
 
-  /** With `version` 0 the nodes send complete reports in any case. */
-  #ask(roster: Roster, nodes: readonly NodeId[], version?: 0): void {
+  #ask(roster: Roster, nodes: readonly NodeId[], { wantsComplete = false } = {}): void {
     const { channel } = roster;
     for (const node of nodes) {
       roster.asked.add(node);
-      this.#ports.send(node, { type: 'track', items: [{ channel, version: version ?? roster.reportVersionOf(node) }] });
+      this.#ports.send(node, {
+        type: 'track',
+        items: [{ channel, version: wantsComplete ? 0 : roster.reportVersionOf(node) }],
+      });
     }
   }
 }

@@ -61,6 +61,10 @@ export class SessionReader extends FeedReader {
     this.session = session;
   }
 
+  override get isClient(): boolean {
+    return !this.session.isHidden;
+  }
+
   onStart(position: string, recovered: boolean, hasEnded: boolean): void {
     const ended = hasEnded ? { ended: true } : {};
     this.session.send({ type: 'subscribed', channel: this.channel, position, recovered, ...ended });
