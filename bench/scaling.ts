@@ -5,7 +5,7 @@
 import { DEFAULTS } from '../lib/config/options.js';
 import type { Comparison } from './comparison.js';
 import { table } from './harness/report.js';
-import { percentile, printed } from './harness/stats.js';
+import { median, printed } from './harness/stats.js';
 
 export interface Costs {
   /** Memory of a connection. */
@@ -71,14 +71,14 @@ export function planFor(users: number, { perUser, sessionS }: Load, costs: Costs
 
 /** Two sets of costs, which differ in the CPU time of a delivery: with large batches between nodes, and with the smallest. */
 function costsOf({ cells }: Comparison): Costs[] {
-  const median = (workload: string, variant: string, key: string): number => {
+  const figure = (workload: string, variant: string, key: string): number => {
     const cell = cells.find((each) => each.workload === workload && each.variant === variant && each.peer === 'halod');
-    return percentile(cell?.runs.map(({ figures }) => figures[key] ?? Number.NaN) ?? [], 0.5);
+    return median(cell?.runs.map(({ figures }) => figures[key] ?? Number.NaN) ?? []);
   };
-  const kBPerConnection = median('idle', '1 node', 'kBEach');
-  const connectCpuS = median('idle', '1 node', 'connectCpuS');
-  const idleCores = median('growth', '8 nodes', 'idleCoresMean');
-  const micros = [median('latency', '10,000/s, 3 nodes', 'serverMicros'), median('growth', '8 nodes', 'serverMicros')];
+  const kBPerConnection = figure('idle', '1 node', 'kBEach');
+  const connectCpuS = figure('idle', '1 node', 'connectCpuS');
+  const idleCores = figure('growth', '8 nodes', 'idleCoresMean');
+  const micros = [figure('latency', '10,000/s, 3 nodes', 'serverMicros'), figure('growth', '8 nodes', 'serverMicros')];
   return micros.map((microsPerDelivery) => ({ kBPerConnection, connectCpuS, idleCores, microsPerDelivery }));
 }
 

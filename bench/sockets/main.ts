@@ -6,7 +6,7 @@ import { type ByteSocket, connect } from '../../lib/client/index.js';
 import { originOf, run, wholeNumber } from '../harness/command.js';
 import { table } from '../harness/report.js';
 import { freePort, startServer } from '../harness/servers.js';
-import { percentile, printed } from '../harness/stats.js';
+import { median, printed } from '../harness/stats.js';
 
 const SERVERS = fileURLToPath(new URL('./servers.js', import.meta.url));
 const HALOD = fileURLToPath(new URL('../../lib/cli/main.js', import.meta.url));
@@ -81,7 +81,7 @@ await run<{ rounds: number; ms: number }>(command, async ({ rounds, ms }) => {
     const rates = ways.map((): number[] => []);
     for (let round = 0; round < rounds; round++)
       for (const [i, way] of ways.entries()) rates[i]!.push(await measure(way, messageBytes, ms));
-    const medians = rates.map((each) => percentile(each, 0.5));
+    const medians = rates.map(median);
     for (const [i, median] of medians.entries()) {
       const share = median / medians[0]!;
       const isMissed = ways[i]!.hasGoal && share < GOAL_SHARE;

@@ -5,7 +5,7 @@ import { Command } from 'commander';
 import { type Client, connect, type Publisher, publisher } from '../../lib/client/index.js';
 import { oneOrMore, originOf, run, wholeNumber } from '../harness/command.js';
 import { table } from '../harness/report.js';
-import { percentiles, printed } from '../harness/stats.js';
+import { median, percentiles, printed } from '../harness/stats.js';
 import { TortureCluster, until } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
 import { sourcesAt } from './faults.js';
@@ -95,7 +95,7 @@ async function measure(queue: TestedQueue, cluster: TortureCluster, { entries, c
       );
     }
     const [p50, p99] = percentiles(latencies, 0.5, 0.99) as [number, number];
-    return { source: percentiles(rates.source, 0.5)[0]!, publisher: percentiles(rates.publisher, 0.5)[0]!, p50, p99 };
+    return { source: median(rates.source), publisher: median(rates.publisher), p50, p99 };
   } finally {
     await Promise.all([client.close(), sender.close()]);
   }

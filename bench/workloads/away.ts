@@ -3,7 +3,7 @@
  * first reconnect until all users have all messages. This is repeated, because Node has to compile the code for it at first.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { percentile } from '../harness/stats.js';
+import { median } from '../harness/stats.js';
 import type { Testbed } from '../harness/testbed.js';
 import type { Workload } from './workload.js';
 
@@ -49,7 +49,7 @@ export const away: Workload = {
         await testbed.readers.awaitDelivered(USERS * MESSAGES_BEFORE, STEP_TIMEOUT_MS);
         const timesMs: number[] = [];
         for (let round = 0; round < ROUNDS; round++) timesMs.push(await goAway(testbed));
-        return { recoveryMs: timesMs[0]!, laterMs: percentile(timesMs.slice(ROUNDS / 2), 0.5) };
+        return { recoveryMs: timesMs[0]!, laterMs: median(timesMs.slice(ROUNDS / 2)) };
       },
     },
   ],
