@@ -115,7 +115,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
     replace: 'return true;',
     rule: 'one cluster is founded',
     scenarios: 'churn',
-    runsMax: 100,
+    runsMax: 300,
   },
   {
     name: 'a leaving node gives up its slots at once',

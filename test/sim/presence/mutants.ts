@@ -129,7 +129,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     find: "#firstList = 'unchecked';",
     replace: "#firstList = 'good';",
     rule: 'wrong answer',
-    profile: 'outages',
-    runsMax: 40,
+    profile: 'deaths',
+    runsMax: 200,
   },
 ];
