@@ -52,7 +52,7 @@ export class Core {
   #viewChanged = true;
   #planChanged = false;
   #tableChanged = false;
-  /** Slots that this node has begun to serve, and of which the other parts have not been told. */
+  /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
   #served: Slot[] = [];
   #flushRequested = false;
   #isStopped = false;

@@ -205,7 +205,7 @@ export class Channels {
     return this.copies.role(slot) === ROLE.serving;
   }
 
-  /** Somebody waits for the slot. If this node is taking it over, it goes before the others. */
+  /** Moves the slot to the front of a takeover in progress, because a publisher or reader needs it. */
   hurry(slot: Slot, now: number): void {
     this.#takeover.hurry(slot, now);
   }

@@ -13,7 +13,7 @@ import type { WaitingPublish } from './waiting-publish.js';
 /** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
 /**
- * A step of the backlog that is confirmed later than the fastest push was much work, or met a busy node. A joining peer then gets the
+ * A step of the backlog that is confirmed later than the fastest push was costly, or reached a busy node. A joining peer then gets the
  * next one only after `factor` times that delay, up to `msMax`, and none while a confirmation is `overdueMs` late.
  */
 const LATE_REST = { factor: 8, msMax: 25, overdueMs: 2 } as const;

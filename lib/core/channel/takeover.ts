@@ -94,7 +94,7 @@ export class Takeover {
     if (isAtOnce) this.#askForGained(now);
   }
 
-  /** Somebody waits for the slot, so it goes before the others, though not before `takeoverDelayMs` is over. */
+  /** Asks about the slot in the next flush, ahead of its round. Has no effect during `takeoverDelayMs`. */
   hurry(slot: Slot, now: number): void {
     if (now >= this.#askedAt && this.#gained.has(slot)) this.#hurried.add(slot);
   }

@@ -16,7 +16,7 @@ export interface FeedPorts {
   ownerOf(slot: Slot): NodeId | undefined;
   /** Whether this node owns the slot and has taken it over. */
   serves(slot: Slot): boolean;
-  /** Somebody waits for the slot. If this node is taking it over, it goes before the others. */
+  /** Moves the slot to the front of a takeover in progress, because a publisher or reader needs it. */
   hurry(slot: Slot, now: number): void;
   /** This node now serves a channel that had readers here before. */
   onFeedMovedHere(channel: string, now: number): void;
