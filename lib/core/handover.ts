@@ -175,14 +175,16 @@ export class Handover {
     const areOffersDue = countedAt >= this.#offersAt;
     if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
     let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
-    for (const slot of next === null ? [] : this.#store.slots) {
+    // the last node has nobody to hand over to, but one whose successors have failed keeps entries that they need
+    const isLastNode = !next?.members.some(({ id }) => id !== this.#copies.self.id);
+    for (const slot of isLastNode ? [] : this.#store.slots) {
       const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);
       const peers = holders.map((id) => this.#copies.peer(id));
       let left = 0;
       for (const log of slot.logs) {
         // if retention has removed all entries and no keys remain, none has to be confirmed
-        const confirmed =
-          log.count === 0 && !this.#store.keys.keepsIn(slot.number) ? log.end : this.#confirmedBy(log, peers);
+        const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
+        const confirmed = isEmpty ? log.end : this.#confirmedBy(log, peers);
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         const address = log.recentAddress(confirmed + 1);
@@ -199,7 +201,7 @@ export class Handover {
 
   /** Up to which entry `acks` of these peers (or all, if there are fewer) hold the log, among them `peers[0]`, the next owner. */
   #confirmedBy(log: SlotLog, peers: readonly Peer[]): number {
-    if (peers.length === 0) return log.end;
+    if (peers.length === 0) return 0;
     const matches = peers.map((peer) => (peer.seemsAlive ? log.progressOf(peer).match : 0));
     const needed = Math.min(this.#store.options.acks, peers.length);
     return Math.min(log.end, matches[0]!, [...matches].sort((a, b) => b - a)[needed - 1]!);

@@ -4,7 +4,7 @@
  */
 import type { NodeId } from '../wire/ids.js';
 import type { DrainProgress, NodeState } from './api.js';
-import type { Handover } from './handover.js';
+import type { Handover, Unconfirmed } from './handover.js';
 import { isLive, type Member } from './membership/types.js';
 import type { Placement } from './placement.js';
 import type { SessionMoves } from './session/session-moves.js';
@@ -23,7 +23,7 @@ export const LIFECYCLE_TIMES = {
   /** A node that has left lingers: it answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,
   /** It lingers up to this much longer if other nodes have not confirmed its entries yet. */
-  extraLingerMs: 5_000,
+  extraLingerMs: 4_000,
   /** After this time other nodes have heard that it left. */
   gossipMs: 200,
 } as const;
@@ -45,6 +45,7 @@ export interface LifecyclePorts {
   closeSessions(): void;
   onStateChange(state: NodeState): void;
   onDrainProgress(progress: DrainProgress): void;
+  warn(text: string): void;
 }
 
 export class Lifecycle {
@@ -144,27 +145,17 @@ export class Lifecycle {
 
   #continueDrain(now: number): void {
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
-    if (this.#leftAt > 0) {
-      const lingeredMs = now - this.#leftAt;
-      // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
-      const { entriesLeft, oldestMs, countedAt } = this.#handover.offerUnconfirmed(now);
-      const isCopied =
-        countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - LIFECYCLE_TIMES.gossipMs);
-      if (lingeredMs < LIFECYCLE_TIMES.lingerMs) return;
-      if (!isCopied && lingeredMs < LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs) return;
-      this.#wakeAt = Number.POSITIVE_INFINITY;
-      this.#enter('left');
-      return this.#report('left', now);
-    }
+    if (this.#leftAt > 0) return this.#linger(now);
     // it takes a moment to compute who gets its slots and clients
     const isPlanned = !this.#placement.homeTable.members.some(({ id }) => id === this.#ports.self);
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
-    const isCopied = this.#handover.offerUnconfirmed(now).oldestMs < LIFECYCLE_TIMES.recentMs;
+    const unconfirmed = this.#handover.offerUnconfirmed(now);
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs;
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
-    this.#report(isCopied ? 'moving' : 'copying', now);
+    this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
-    this.#report('leaving', now);
+    this.#report('leaving', unconfirmed);
     this.#leave(now);
   }
 
@@ -174,8 +165,25 @@ export class Lifecycle {
     this.#ports.announce('left', now);
   }
 
-  #report(phase: DrainProgress['phase'], now: number): void {
-    const { slotsLeft, entriesLeft } = this.#handover.offerUnconfirmed(now);
+  #linger(now: number): void {
+    const { lingerMs, extraLingerMs, gossipMs } = LIFECYCLE_TIMES;
+    const lingeredMs = now - this.#leftAt;
+    const unconfirmed = this.#handover.offerUnconfirmed(now);
+    const { entriesLeft, oldestMs, countedAt } = unconfirmed;
+    // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
+    const isCopied = countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
+    const mayWait = !isCopied && this.#others().some(isLive);
+    if (lingeredMs < lingerMs + (mayWait ? extraLingerMs : 0)) return;
+    if (!isCopied && entriesLeft > 0) {
+      const cause = mayWait ? 'raise --drain-timeout' : 'the other nodes have failed';
+      this.#ports.warn(`this node leaves with up to ${entriesLeft} messages that no successor has confirmed; ${cause}`);
+    }
+    this.#wakeAt = Number.POSITIVE_INFINITY;
+    this.#enter('left');
+    this.#report('left', unconfirmed);
+  }
+
+  #report(phase: DrainProgress['phase'], { slotsLeft, entriesLeft }: Unconfirmed): void {
     this.#ports.onDrainProgress({ phase, slotsLeft, entriesLeft, sessionsLeft: this.#ports.sessionCount() });
   }
 

@@ -417,6 +417,7 @@ export class Parts {
         closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),
         onStateChange: (state) => this.#core.stateChanged(state),
         onDrainProgress: (progress) => this.#ports.onDrainProgress(progress),
+        warn: (text) => this.#ports.warn?.(text),
       },
       this.handover,
       this.placement,

@@ -9,6 +9,7 @@ import type { NodeOptions } from '../config/options.js';
 import type { NodePorts, NodeState } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { describeEvent } from '../core/events.js';
+import { LIFECYCLE_TIMES } from '../core/lifecycle.js';
 import type { Core } from '../core/node.js';
 import type { Generation, NodeId } from '../wire/ids.js';
 import { AppCalls } from './app/calls.js';
@@ -58,8 +59,8 @@ export interface Starter {
 const GENERATION_CHECK_MS = 10_000;
 /** A node that is still waiting for other nodes this long after its start emits a warning. */
 const SLOW_START_MS = 5_000;
-/** A drain is aborted if it takes this much longer than `--drain-timeout`. */
-const DRAIN_GRACE_MS = 5_000;
+/** A drain is aborted if it takes this much longer than `--drain-timeout`. By then the core has given up and warned. */
+const DRAIN_GRACE_MS = LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs + 3 * LIFECYCLE_TIMES.drainStepMs;
 
 export class Node extends AppCalls {
   readonly options: NodeOptions;

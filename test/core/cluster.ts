@@ -3,7 +3,7 @@
  * the real codec, and random numbers come from a seed. For fault injection, use the simulator in test/sim.
  */
 
-import type { NodePorts, NodeState } from '../../lib/core/api.js';
+import type { DrainProgress, NodePorts, NodeState } from '../../lib/core/api.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { Core } from '../../lib/core/node.js';
@@ -31,6 +31,9 @@ export interface TestNode {
   readonly core: Core;
   alive: boolean;
   states: NodeState[];
+  readonly warnings: string[];
+  /** The last that it has reported. */
+  drainProgress?: DrainProgress;
   needsFlush: boolean;
 }
 
@@ -130,7 +133,7 @@ export class TestCluster {
       },
       this.#ports(index),
     );
-    const node: TestNode = { index, url, core, alive: true, states: [], needsFlush: false };
+    const node: TestNode = { index, url, core, alive: true, states: [], warnings: [], needsFlush: false };
     this.nodes.push(node);
     if (options.records !== undefined) core.restore(options.records, this.now);
     core.start(this.now);
@@ -325,7 +328,10 @@ export class TestCluster {
       nodeIdOf: idOfKey,
       wallNow: () => this.wallNow,
       onStateChange: (state) => void this.nodes[index]?.states.push(state),
-      onDrainProgress: () => undefined,
+      onDrainProgress: (progress) => {
+        self().drainProgress = progress;
+      },
+      warn: (text) => void this.nodes[index]?.warnings.push(text),
       onSuperseded: () => undefined,
       onEvent: () => undefined,
       log: () => undefined,

@@ -1,0 +1,62 @@
+/** Drains with one copy that cannot end in time. Whatever the successor lacks in the end, the leaving node has reported. */
+import test from 'ava';
+import { TestCluster, type TestNode } from './cluster.js';
+
+const MESSAGES = 2_000;
+const DRAIN_TIMEOUT_MS = 10_000;
+
+function filledCluster(nodes: number) {
+  const cluster = new TestCluster();
+  cluster.startAll(nodes, { slots: 256, channels: { copies: 1, acks: 1 } });
+  const [leaver, successor] = cluster.nodes as [TestNode, TestNode];
+  for (let i = 0; i < MESSAGES; i++) {
+    cluster.publish(leaver, `c${i % 1_000}`, 'x'.repeat(32_000));
+    if (i % 50 === 0) cluster.run(1);
+  }
+  cluster.run(2_000);
+  return { cluster, leaver, successor };
+}
+
+/** Drains the node over a link on which all that it holds takes `copyMs`. Returns the number of messages that have not arrived. */
+function drainOverSlowLink({ cluster, leaver, successor }: ReturnType<typeof filledCluster>, copyMs: number) {
+  const msPerByte = copyMs / leaver.core.channels.store.bytes;
+  let freeAt = 0;
+  cluster.onOutput = (from, frame) => {
+    if (from === leaver && frame !== null) freeAt = Math.max(freeAt, cluster.now) + frame.length * msPerByte;
+    Object.assign(cluster, { delayMs: 1 + (from === leaver && frame !== null ? freeAt - cluster.now : 0) });
+  };
+  leaver.core.drain(cluster.now);
+  cluster.runUntil(() => leaver.core.state === 'left', 2 * DRAIN_TIMEOUT_MS);
+  return MESSAGES - successor.core.channels.store.sizes.entries;
+}
+
+test('a node goes on copying after it has left, although its probes wait behind the copies', (t) => {
+  const setup = filledCluster(2);
+  t.is(drainOverSlowLink(setup, DRAIN_TIMEOUT_MS + 3_500), 0);
+  t.deepEqual(setup.leaver.warnings, []);
+});
+
+test('a node that runs out of time says how many messages it has not handed over', (t) => {
+  const setup = filledCluster(2);
+  const missing = drainOverSlowLink(setup, 2 * DRAIN_TIMEOUT_MS);
+  const { entriesLeft } = setup.leaver.drainProgress!;
+  t.true(missing > 0 && entriesLeft >= missing, `${missing} are missing, and ${entriesLeft} were reported`);
+  t.regex(setup.leaver.warnings.join(), new RegExp(`up to ${entriesLeft} messages .* raise --drain-timeout`));
+});
+
+test('a node whose successor dies does not count its messages as handed over', (t) => {
+  const { cluster, leaver, successor } = filledCluster(2);
+  const { entries } = leaver.core.channels.store.sizes;
+  leaver.core.drain(cluster.now);
+  cluster.kill(successor);
+  cluster.runUntil(() => leaver.core.state === 'left', 2 * DRAIN_TIMEOUT_MS);
+  t.like(leaver.drainProgress, { phase: 'left', entriesLeft: entries });
+  t.regex(leaver.warnings.join(), /the other nodes have failed/);
+});
+
+test('the last node of a cluster leaves at once, and without a warning', (t) => {
+  const { cluster, leaver } = filledCluster(1);
+  leaver.core.drain(cluster.now);
+  cluster.runUntil(() => leaver.core.state === 'left', 1_000);
+  t.deepEqual(leaver.warnings, []);
+});
