@@ -270,8 +270,7 @@ export class Parts {
       hurry: (slot, now) => this.channels.hurry(slot, now),
       onFeedMovedHere: (channel, now) => this.presence.onFeedMovedHere(channel, now),
       holdsCopy: (slot) => this.placement.table.holdersOf(slot).includes(this.#options.membership.id),
-      hasNews: (channel, after) =>
-        this.channels.store.channel(channel)?.parts.some(({ log, last }) => last > (after.get(log.id) ?? 0)) ?? false,
+      hasNews: (channel, after) => this.localReads.hasNews(channel, after),
       isReadable: (channel) => this.channels.isReadable(channel),
       read: (...args) => this.localReads.read(...args),
       head: (channel) => this.localReads.head(channel),

@@ -1,10 +1,11 @@
 /** The stream of a channel's new messages, from its owner to the readers on all nodes. */
 
 import test from 'ava';
-import { FEED_TIMES, Feeds } from '../../lib/core/feed/feeds.js';
+import { Feeds } from '../../lib/core/feed/feeds.js';
 import { LEASE, PeerReaders } from '../../lib/core/feed/peer-readers.js';
 import type { FeedPorts } from '../../lib/core/feed/ports.js';
 import { FeedReader } from '../../lib/core/feed/reader.js';
+import { FEED_TIMES } from '../../lib/core/feed/times.js';
 import type { ReadResult } from '../../lib/core/history/local-reads.js';
 import { RemoteReads } from '../../lib/core/history/remote-reads.js';
 import { Slices } from '../../lib/core/slices.js';

@@ -14,6 +14,8 @@ const QUEUE_MS = 1_500;
 
 export class FeedQueue {
   readonly #waiting = new Set<Feed>();
+  /** One iterator for all time, because a new one would first step over all that were deleted. */
+  readonly #next = this.#waiting.values();
   readonly #unanswered = new Set<Feed>();
   #beganAt = 0;
   /** Feeds that were added since then. */
@@ -29,16 +31,14 @@ export class FeedQueue {
     this.#added++;
   }
 
-  /** Removes and returns the feeds whose turn has come. */
-  take(now: number): Feed[] {
+  /** Removes and returns the next feed, if its turn has come. */
+  take(now: number): Feed | undefined {
+    if (this.#waiting.size === 0) return undefined;
     const mayStay = this.#added * (1 - (now - this.#beganAt) / QUEUE_MS);
-    const count = Math.max(UNANSWERED_MAX - this.#unanswered.size, Math.floor(this.#waiting.size - mayStay));
-    const feeds: Feed[] = [];
-    for (const feed of count > 0 ? this.#waiting : []) {
-      this.#waiting.delete(feed);
-      if (feeds.push(feed) === count) break;
-    }
-    return feeds;
+    if (this.#unanswered.size >= UNANSWERED_MAX && this.#waiting.size < mayStay + 1) return undefined;
+    const feed = this.#next.next().value!;
+    this.#waiting.delete(feed);
+    return feed;
   }
 
   onAsked(feed: Feed): void {

@@ -6,38 +6,18 @@
 import { idToDelete } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import {
-  coversPosition,
-  EMPTY_POSITION,
-  formatPosition,
-  intersectPositions,
-  mergePositions,
-  type Position,
-  parsePosition,
-  withoutLost,
-} from '../../wire/position.js';
+import { formatPosition, mergePositions, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
+import { ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
-
-export const FEED_TIMES = {
-  /** First wait before a refused or lost feed is requested again. It doubles up to `retryMsMax`. */
-  retryMs: 25,
-  retryMsMax: 100,
-  /** An `interest`, which asks the owner for a stream, is repeated if it is unanswered for this long. */
-  answerMs: 2_000,
-  /** How long a reader waits for the owner to get entries that the feed's live readers already have. */
-  ownerBehindMs: 2_000,
-  /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
-  startWaitMs: 1_500,
-} as const;
+import { FEED_TIMES } from './times.js';
 
 /** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
 const WAITING_COST = 0.2;
@@ -56,18 +36,28 @@ export class Feeds {
   /** Feeds to check again later: without a source, waiting for the owner's answer, or with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
   readonly #queue = new FeedQueue();
-  /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
-  readonly #aheadOfOwner = new Map<Feed, number>();
   /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
   readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
   #lastIdSeed = 0;
   #lastStreamId = 0;
-  #tickedAt = 0;
+  /** The time of the last call that began work in slices. */
+  #calledAt = 0;
+  readonly #catchUp: ReaderCatchUp;
   readonly #revisitAll: (budget: number) => void;
+  readonly #openDue: (budget: number) => void;
 
   constructor(ports: FeedPorts) {
     this.#ports = ports;
+    this.#catchUp = new ReaderCatchUp(ports, {
+      revisit: (feed) => void this.#toRevisit.add(feed),
+      restartFrom: (feed, cursor) => this.#restartFrom(feed, cursor),
+      reopen: (feed, now) => {
+        this.#cancelUpstream(feed);
+        this.#open(feed, now);
+      },
+    });
     this.#revisitAll = ports.slices.job(() => this.#revisitInSteps());
+    this.#openDue = ports.slices.job(() => this.#openInSteps());
   }
 
   get size(): number {
@@ -84,7 +74,7 @@ export class Feeds {
     reader.state = 'waiting';
     reader.attachedAt = now;
     feed.addLagging(reader);
-    if (feed.isEstablished) this.#catchUp(feed, reader, now);
+    if (feed.isEstablished) this.#catchUp.continue(feed, reader, now);
     else this.#open(feed, now);
   }
 
@@ -134,7 +124,7 @@ export class Feeds {
     if (feed === undefined || feed.upstream.kind !== 'local') return;
     for (let i = 0; i < entries.length; i++) feed.deliver(entries[i]!);
     feed.endBatch();
-    if (feed.laggingReaders.size > 0) this.#catchUpAll(feed, now);
+    if (feed.laggingReaders.size > 0) this.#catchUp.continueAll(feed, now);
   }
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
@@ -196,7 +186,7 @@ export class Feeds {
         feed.lastOwner = from;
         // live readers continue from their position, and the entries that follow it say whether the channel begins again
         if (m.hasEnded || feed.liveReaders.length === 0) feed.hasEnded = m.hasEnded === true;
-        this.#catchUpAll(feed, now);
+        this.#catchUp.continueAll(feed, now);
         return;
       case 'feed-entries':
         // only the count shows whether entries were lost: their `s` have holes anyway, as a log has entries of many channels
@@ -216,30 +206,25 @@ export class Feeds {
     }
   }
 
-  #onRemoteRead(feed: Feed, reader: FeedReader, node: NodeId, result: ReadResult | null, now: number): void {
-    reader.pendingRead = 0;
-    if (result === null) return void this.#toRevisit.add(feed);
-    // if the node that answered also streams the feed, the read ends at the feed's cursor, because links keep the order
-    const endsAtCursor = feed.upstream.kind === 'remote' && feed.upstream.node === node;
-    this.#onRead(feed, reader, result, endsAtCursor, now);
-    if (reader.state !== 'live' && !result.isSearching) this.#catchUp(feed, reader, now);
-  }
-
   nextWakeAt(now: number): number {
     return this.#toRevisit.size + this.#queue.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
   }
 
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
-    this.#tickedAt = now;
+    this.#calledAt = now;
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
     this.#openQueued(now);
+  }
+
+  get #now(): number {
+    return Math.max(this.#calledAt, this.#ports.slices.now);
   }
 
   *#revisitInSteps(): Generator<number, void> {
     for (const feed of [...this.#toRevisit]) {
       if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) continue;
-      yield this.#revisit(feed, Math.max(this.#tickedAt, this.#ports.slices.now));
+      yield this.#revisit(feed, this.#now);
     }
   }
 
@@ -247,7 +232,7 @@ export class Feeds {
   #revisit(feed: Feed, now: number): number {
     const { upstream } = feed;
     const readers = feed.laggingReaders.size;
-    if (feed.isEstablished) this.#catchUpAll(feed, now);
+    if (feed.isEstablished) this.#catchUp.continueAll(feed, now);
     else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
       this.#openOrQueue(feed, now);
     else if (upstream.kind === 'requested' && now >= upstream.requestedAt + FEED_TIMES.answerMs)
@@ -285,7 +270,7 @@ export class Feeds {
   #openOrQueue(feed: Feed, now: number): void {
     if (!this.#mayQueue(feed)) return this.#open(feed, now);
     this.#queue.add(feed, now);
-    this.#openQueued(now);
+    this.#openDue(0);
   }
 
   /** A moved feed can wait if its readers have started, and this node would notice a stored message for them. */
@@ -297,9 +282,15 @@ export class Feeds {
   }
 
   #openQueued(now: number): void {
-    for (const feed of this.#queue.take(now)) {
-      this.#open(feed, now);
+    this.#calledAt = now;
+    if (this.#queue.size > 0) this.#openDue(COST_PER_SHARE);
+  }
+
+  *#openInSteps(): Generator<number, void> {
+    for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
+      this.#open(feed, this.#now);
       if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
+      yield READER_COST;
     }
   }
 
@@ -331,7 +322,7 @@ export class Feeds {
       reader.state = 'catching';
       feed.addLagging(reader);
     }
-    this.#catchUpAll(feed, now);
+    this.#catchUp.continueAll(feed, now);
     if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
   }
 
@@ -363,134 +354,5 @@ export class Feeds {
     this.#cancelUpstream(feed);
     this.#feeds.delete(feed.channel);
     this.#toRevisit.delete(feed);
-    this.#aheadOfOwner.delete(feed);
   }
-
-  // readers that catch up
-
-  #catchUpAll(feed: Feed, now: number): void {
-    for (const reader of [...feed.laggingReaders]) this.#catchUp(feed, reader, now);
-  }
-
-  #catchUp(feed: Feed, reader: FeedReader, now: number): void {
-    if (!feed.isEstablished || reader.state === 'live' || reader.state === 'gone') return;
-    if (this.#mayStartAtHead(feed, reader)) return this.#startAtHead(feed, reader);
-    reader.state = 'catching';
-    if (feed.upstream.kind === 'remote') return this.#readFromOwner(feed, reader, feed.upstream.node, now);
-    for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
-      const result = this.#ports.read(feed.channel, nextRead(reader, now), now);
-      if (result === null) break;
-      this.#onRead(feed, reader, result, true, now);
-      if ((reader.state as FeedReader['state']) !== 'catching' || (result.complete && result.isSearching)) return;
-    }
-    this.#toRevisit.add(feed);
-  }
-
-  /** A reader from `now` that had to wait asks the owner where it starts, so that it gets what was published meanwhile. */
-  #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
-    if (reader.after !== 'now' || reader.state !== 'waiting' || reader.attachedAt <= feed.interruptedAt) return false;
-    return feed.upstream.kind === 'remote' || this.#ports.isReadable(feed.channel);
-  }
-
-  #startAtHead(feed: Feed, reader: FeedReader): void {
-    this.#confirmStart(reader, feed.cursor, true, feed.hasEnded);
-    reader.goLive(feed.cursor, feed.cursor);
-    feed.addLive(reader);
-  }
-
-  #readFromOwner(feed: Feed, reader: FeedReader, node: NodeId, now: number): void {
-    this.#toRevisit.add(feed);
-    if (reader.pendingRead > 0) return;
-    const onEnd = (result: ReadResult | null, endedAt: number): void =>
-      this.#onRemoteRead(feed, reader, node, result, endedAt);
-    const { remoteReads } = this.#ports;
-    reader.pendingRead = remoteReads.read(node, feed.channel, nextRead(reader, now), onEnd, now);
-  }
-
-  /**
-   * Handles one read by a reader that catches up. `endsAtCursor`: if complete, it ends at the feed's cursor. While
-   * `result.isSearching`, the owner may still lack entries.
-   */
-  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean, now: number): void {
-    if (typeof reader.after === 'string' && reader.after !== 'start') {
-      // the owner has only said where `now` or `last-50` is. If it knows of fewer messages than there may be, `start` brings the gap
-      reader.after = result.gap === null ? result.position : 'start';
-      return;
-    }
-    this.#confirmStartByRead(feed, reader, result, now);
-    if (result.gap !== null) reader.onGap(result.gap);
-    const had: Position = typeof reader.after === 'string' ? EMPTY_POSITION : reader.after;
-    const stillHas = result.gap === null ? had : withoutLost(had, result.gap.position);
-    for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(stillHas, result.entries[i]!);
-    // after a gap only the read's position counts: the reader's own would report lost logs again
-    reader.after = result.gap === null ? mergePositions(had, result.position) : result.position;
-    // or the peer would ask the next owner for the skipped entries, and get a gap once they are removed
-    if (reader.isPeer && reader.hasStarted && hasSkippedEntries(had, result)) reader.onPosition(reader.after);
-    if (!result.complete || !endsAtCursor || result.isSearching) {
-      this.#toRevisit.add(feed);
-      return;
-    }
-    this.#join(feed, reader, reader.after, now);
-  }
-
-  /**
-   * Lets a reader go live once it has everything the feed has. The feed may be ahead of the owner: the previous owner sent
-   * some entries before it died, and the new one has not committed them yet. The new owner will not stream them again, so this
-   * reader reads from it until it has them. If that takes too long, the stream starts again at the last position that this
-   * reader and the live ones have reached, and each skips the entries that it already has.
-   */
-  #join(feed: Feed, reader: FeedReader, at: Position, now: number): void {
-    const hasAll = feed.upstream.kind !== 'remote' || coversPosition(at, feed.cursor);
-    if (!hasAll) {
-      const since = this.#aheadOfOwner.get(feed) ?? now;
-      this.#aheadOfOwner.set(feed, since);
-      if (now - since < FEED_TIMES.ownerBehindMs) return void this.#toRevisit.add(feed);
-      const common = intersectPositions(feed.cursor, at);
-      for (const other of feed.liveReaders) {
-        other.goLive(other.ahead === null ? feed.cursor : mergePositions(feed.cursor, other.ahead), common);
-      }
-      this.#restartFrom(feed, common);
-    }
-    this.#aheadOfOwner.delete(feed);
-    reader.goLive(at, feed.cursor);
-    feed.addLive(reader);
-    if (hasAll) return;
-    this.#cancelUpstream(feed);
-    this.#open(feed, now);
-  }
-
-  /** While the owner searches for entries, it cannot tell whether the reader is at the end of a channel that has ended. */
-  #confirmStartByRead(feed: Feed, reader: FeedReader, result: ReadResult, now: number): void {
-    const { gap, entries, complete, isSearching } = result;
-    const from = typeof reader.after === 'string' ? result.position : reader.after;
-    const isAtEnd = complete && entries.length === 0 && !isSearching && feed.hasEnded;
-    if (reader.hasStarted) {
-      if (reader.mayBeAtEnd && isAtEnd) reader.onStart(formatPosition(from), gap === null, true);
-      reader.mayBeAtEnd &&= isSearching && entries.length === 0;
-      return;
-    }
-    const isUndecided = isSearching && entries.length === 0 && gap === null;
-    if (isUndecided && now - Math.max(reader.attachedAt, feed.interruptedAt) < FEED_TIMES.startWaitMs) return;
-    // a second `feed-start` would reset the peer's count of entries
-    reader.mayBeAtEnd = isUndecided && !reader.isPeer;
-    this.#confirmStart(reader, from, gap === null && !isSearching, isAtEnd);
-  }
-
-  #confirmStart(reader: FeedReader, position: Position, recovered: boolean, hasEnded: boolean): void {
-    if (reader.hasStarted) return;
-    reader.hasStarted = true;
-    reader.onStart(formatPosition(position), recovered, hasEnded);
-  }
-}
-
-/** Whether the read has moved the position further than its gap and its entries show, as past duplicates. */
-function hasSkippedEntries(had: Position, { gap, entries, position }: ReadResult): boolean {
-  const shown = new Map(gap?.position ?? had);
-  for (const { logId, s } of entries) shown.set(logId, s);
-  return !coversPosition(shown, position);
-}
-
-function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {
-  const limit = LIMITS.catchUpReadMax;
-  return after === 'now' ? { after, limit, waitedMs: Math.ceil(now - attachedAt) } : { after, limit };
 }

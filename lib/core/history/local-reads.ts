@@ -91,6 +91,11 @@ export class LocalReads {
     return () => behind.every(({ deliveredUpTo }, i) => deliveredUpTo >= heldUpTo[i]!);
   }
 
+  /** Whether this node holds entries of the channel after the position, committed or not. */
+  hasNews(name: string, after: Position): boolean {
+    return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
+  }
+
   head(name: string): Position {
     return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
   }

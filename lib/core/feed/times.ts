@@ -1,0 +1,12 @@
+/** How long feeds and their readers wait for the owner of a channel. */
+export const FEED_TIMES = {
+  /** First wait before a refused or lost feed is requested again. It doubles up to `retryMsMax`. */
+  retryMs: 25,
+  retryMsMax: 100,
+  /** An `interest`, which asks the owner for a stream, is repeated if it is unanswered for this long. */
+  answerMs: 2_000,
+  /** How long a reader waits for the owner to get entries that the feed's live readers already have. */
+  ownerBehindMs: 2_000,
+  /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
+  startWaitMs: 1_500,
+} as const;
