@@ -8,10 +8,9 @@ import { Deque } from '../memory/deque.js';
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
-import type { Copies } from './copies.js';
+import { type Copies, ROLE } from './copies.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
-import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
@@ -302,16 +301,18 @@ export class Delivery {
   }
 
   /**
-   * Another node owns the slot now. This one cannot tell whether the waiting publishes will be committed,
-   * so their publishers have to send them again to the new owner.
+   * Other nodes own some of this node's slots now. It cannot tell whether the waiting publishes will be committed, so their
+   * publishers have to send them again to the new owners.
    */
-  onSlotLost(slot: SlotState): void {
-    this.#heldUp.delete(slot);
-    const pending = slot.own === null ? undefined : this.#uncommitted.get(slot.own);
-    for (let publish = pending?.shift(); publish !== undefined; publish = pending?.shift())
-      this.#answer(publish, SLOT_MOVED);
-    if (slot.own !== null) this.#uncommitted.delete(slot.own);
-    this.#answerWaiting(({ channel }) => channel.slot === slot, SLOT_MOVED);
+  onSlotsLost(): void {
+    const isLost = ({ number }: ParentSlot): boolean => this.#copies.role(number) === ROLE.none;
+    for (const slot of this.#heldUp.keys()) if (isLost(slot)) this.#heldUp.delete(slot);
+    for (const [log, pending] of this.#uncommitted) {
+      if (!isLost(log.slot)) continue;
+      while (pending.length > 0) this.#answer(pending.shift()!, SLOT_MOVED);
+      this.#uncommitted.delete(log);
+    }
+    this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
   }
 
   #answerWaiting(isDue: (publish: WaitingPublish) => boolean, result: AppendResult): void {

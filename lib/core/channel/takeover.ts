@@ -5,7 +5,6 @@
  */
 import type { Slot } from '../../wire/ids.js';
 import type { HeldLog } from '../../wire/replication.js';
-import { COST_PER_TURN } from '../slices.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Owner } from './owner.js';
@@ -30,6 +29,8 @@ interface Awaited extends HeldLog {
 /** Costs (../slices.ts) of beginning to serve a slot, and each of its channels. */
 const SLOT_COST = 5;
 const CHANNEL_COST = 3;
+/** Enough for the slots that somebody waits for. The others follow in slices, because this code has rarely been compiled yet. */
+const SERVE_AT_ONCE_COST = 100;
 /**
  * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about `slots` of them. The next begins
  * after a rest of `restFactor` times as long as the answers took, or after `stepMs`. Rounds get larger if they would not reach all slots
@@ -87,10 +88,12 @@ export class Takeover {
   gain(slots: readonly Slot[], wasPlanned: boolean, now: number): void {
     if (slots.length === 0) return;
     for (const slot of slots) this.#gained.add(slot);
-    const isAtOnce = wasPlanned || this.#copies.livePeers().length === 0;
+    const isAlone = this.#copies.livePeers().length === 0;
+    const isAtOnce = wasPlanned || isAlone;
     this.#askAt = isAtOnce ? now : Math.min(this.#askAt, now + this.#store.options.takeoverDelayMs);
     this.#askedAt = this.#askAt;
-    this.#askAllBy = this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
+    const startsAlone = isAlone && slots.length === this.#store.options.slots;
+    this.#askAllBy = startsAlone ? now : this.#askAt + (wasPlanned ? ROUNDS.plannedMs : ROUNDS.failedMs);
     if (isAtOnce) this.#askForGained(now);
   }
 
@@ -111,20 +114,19 @@ export class Takeover {
   }
 
   lose(slots: readonly Slot[], now: number): void {
-    for (const number of slots) {
-      this.#gained.delete(number);
-      this.#ready.delete(number);
-      const slot = this.#store.findSlot(number);
-      if (slot !== undefined) this.#delivery.onSlotLost(slot);
-      // publishes that waited for the takeover get the error `moved`
-      this.#owner.retryQueued(number, now);
-    }
+    if (slots.length === 0) return;
+    const isLost = (slot: Slot): boolean => this.#copies.role(slot) === ROLE.none;
+    for (const waiting of [this.#gained, this.#ready])
+      for (const slot of waiting) if (isLost(slot)) waiting.delete(slot);
+    this.#delivery.onSlotsLost();
+    // publishes that waited for the takeover get the error `moved`
+    for (const slot of [...this.#owner.queuedSlots].filter(isLost)) this.#owner.retryQueued(slot, now);
   }
 
   #askForGained(now: number): void {
+    // publishes that came during `takeoverDelayMs` could not hurry their slots
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
-    const isLast = now >= this.#askAllBy || this.#copies.livePeers().length === 0;
-    const dueShare = isLast ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
+    const dueShare = now >= this.#askAllBy ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
     const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);
     this.#askedAt = now;
     for (const slot of this.#gained) {
@@ -222,7 +224,7 @@ export class Takeover {
     }
     for (const number of slots) this.#ready.add(number);
     this.#readyAt = now;
-    this.#serveReady(COST_PER_TURN);
+    this.#serveReady(SERVE_AT_ONCE_COST);
     if (round === this.#lastStep) this.#askAt = Math.min(this.#askAt, now + (now - this.#askedAt) * ROUNDS.restFactor);
   }
 

@@ -8,7 +8,7 @@ import type { RoutingMessage } from '../../wire/routing.js';
 import type { NodePorts } from '../api.js';
 import type { Home } from '../directory.js';
 import type { Random } from '../random.js';
-import type { Slices } from '../slices.js';
+import type { Slices, Work } from '../slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
 import { Shares } from './shares.js';
@@ -31,8 +31,9 @@ export const MOVE_TIMES = {
   unevenMs: 1_000,
 } as const;
 
-/** What it costs to find the home of one session, in the unit of `Slices`. */
+/** Costs (../slices.ts) of finding the home of one session, and of writing it a `move`. */
 const SCAN_COST = 2;
+const MOVE_COST = 25;
 
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
@@ -95,16 +96,19 @@ export class SessionMoves {
   }
 
   onGrant(from: NodeId, count: number, spreadMs: number, now: number): void {
-    const queue = this.#queued.get(from);
-    if (queue === undefined) return;
-    const { url, sessions: waiting } = queue;
+    this.#ports.slices.start(this.#sendMoves(from, count, spreadMs, now));
+  }
+
+  *#sendMoves(to: NodeId, count: number, spreadMs: number, now: number): Work {
     const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : MOVE_TIMES.deadlineMs;
-    let sent = 0;
-    while (sent < count) {
-      const session = waiting.pop();
-      if (session === undefined) break;
+    for (let sent = 0; sent < count; yield MOVE_COST) {
+      const queue = this.#queued.get(to);
+      if (queue === undefined) return;
+      const { url, sessions } = queue;
+      const session = sessions.pop()!;
+      if (sessions.length === 0) this.#queued.delete(to);
       if (session.state !== 'open') continue;
-      if (this.#homeOf(session).id !== from && !this.#fitsAnywhere(session)) continue;
+      if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
       const afterMs = Math.floor(((sent + this.#ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
       session.send({
@@ -114,10 +118,9 @@ export class SessionMoves {
         // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
         deadlineMs: MOVE_TIMES.deadlineMs,
       });
-      this.#moving.push({ session, home: from, deadlineAt: now + spreadMs + retryMs });
+      this.#moving.push({ session, home: to, deadlineAt: now + spreadMs + retryMs });
       sent++;
     }
-    if (waiting.length === 0) this.#queued.delete(from);
   }
 
   nextWakeAt(): number {
