@@ -8,6 +8,7 @@ import { isInSummary, summaryOf, writeSummaryToDocs } from './comparison-summary
 import { benchmark, oneOrMore, originOf, run, wholeNumber } from './harness/command.js';
 import { Progress } from './harness/progress.js';
 import { ResultFiles } from './harness/report.js';
+import { GROUP_VARIABLE, runInSlowMotion } from './harness/slow-motion.js';
 import { SYSTEMS } from './peers/registry.js';
 import type { ComparedSystem } from './peers/system.js';
 import { WORKLOADS } from './workloads/registry.js';
@@ -21,6 +22,7 @@ interface Options extends WorkloadOptions {
   readonly workload: readonly string[];
   readonly case: readonly string[];
   readonly nodes?: number;
+  readonly slowMotion?: boolean;
   readonly runs: number;
   readonly page: string;
   readonly summary?: boolean;
@@ -45,6 +47,7 @@ const command = benchmark('bench', 'Measures halod and other systems on the same
   )
   .option('--case <NAMES>', `cases of ${SCALE}, separated by commas; all unless given`, oneOrMore(caseNames), caseNames)
   .option('--nodes <N>', `the most nodes that a case of ${SCALE} starts with, before one joins`, wholeNumber(1))
+  .option('--slow-motion', `run ${SCALE} as if each process had two cores of its own; takes about three times as long`)
   .option('--runs <N>', 'runs of each workload with each system', wholeNumber(1), 3)
   .option('--seconds <N>', 'length of a measurement', wholeNumber(1), 6)
   .option('--users <N>', 'users of unicast, latency and growth', wholeNumber(1), 1_000)
@@ -100,6 +103,10 @@ await run<Options>(command, async (options) => {
   if (options.list === true) {
     list();
     return true;
+  }
+  if (options.slowMotion === true && process.env[GROUP_VARIABLE] === undefined) {
+    if (options.workload.join() !== SCALE) throw new Error(`--slow-motion needs --workload ${SCALE}`);
+    return runInSlowMotion(process.argv.slice(1));
   }
   const isCompared = options.workload.every((name) => name === SCALE) || (await compare(options));
   if (!options.workload.includes(SCALE)) return isCompared;

@@ -32,7 +32,8 @@ interface Turns {
 
 class ProbedNetwork extends LoopbackNetwork {
   override readonly addNodePlace = (name: string): Place => {
-    const options = `${process.env['BENCH_NODE_OPTIONS'] ?? ''} --import=${new URL('turn-probe.js', import.meta.url)}`;
+    const { NODE_OPTIONS = '', BENCH_NODE_OPTIONS = '' } = process.env;
+    const options = `${NODE_OPTIONS} ${BENCH_NODE_OPTIONS} --import=${new URL('turn-probe.js', import.meta.url)}`;
     return { ...loopbackPlace(name), prefix: ['env', `NODE_OPTIONS=${options}`] };
   };
 }
