@@ -50,9 +50,13 @@ export function ratioOf(own: readonly number[], other: readonly number[]): numbe
 export function jobsOf(workloads: readonly Workload[], systems: readonly ComparedSystem[]): ComparisonJob[] {
   return workloads.flatMap((workload) =>
     workload.variants.flatMap((variant) =>
-      systems.filter((system) => workload.fits?.(system) ?? true).map((system) => ({ workload, variant, system })),
+      systems.filter((system) => canRun(workload, system)).map((system) => ({ workload, variant, system })),
     ),
   );
+}
+
+function canRun(workload: Workload, system: ComparedSystem): boolean {
+  return (workload.fits?.(system) ?? true) && (system.workloads?.includes(workload.name) ?? true);
 }
 
 /** Replaces the earlier results of these jobs in `comparison`, and calls `save` after each run. */

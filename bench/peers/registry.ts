@@ -3,6 +3,7 @@ import { centrifugo, centrifugoHistory } from './centrifugo.js';
 import { halod, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
 import { jetstream, nats } from './nats.js';
 import { nchan } from './nchan.js';
+import { rawCluster, rawClusterNoCopy } from './raw-cluster.js';
 import { rawWs } from './raw-ws.js';
 import { socketioClassic, socketioHalod, socketioHalodRecovery, socketioSharded, socketioStreams } from './socketio.js';
 import type { ComparedSystem } from './system.js';
@@ -24,4 +25,6 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   socketioSharded,
   socketioStreams,
   rawWs,
+  rawCluster,
+  rawClusterNoCopy,
 ];

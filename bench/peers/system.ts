@@ -30,6 +30,8 @@ export interface ComparedSystem {
   readonly wire: WireName;
   /** False: it cannot form a cluster, and runs as one node where others run as three. */
   readonly isClustered: boolean;
+  /** Names of the only workloads that it can run. */
+  readonly workloads?: readonly string[];
   /** @throws an error that says how to install what is missing */
   versions(): Versions;
   /** `directory` is for temporary files. Only halod takes `options`, for its command line. */
