@@ -332,3 +332,25 @@ for (const [what, isPartial, ageMs] of [
     );
   });
 }
+
+test('a copy that falls behind the history gets the values that it lacks, and not all again', (t) => {
+  const cluster = new Cluster(3, { history: { messages: 50, bytes: 1_000_000, ageMs: 3_600_000 } });
+  const owner = cluster.ownerOf('room');
+  const setAtOnce = (from: number, count: number): void => {
+    for (let i = from; i < from + count; i++) cluster.publish(owner, 'room', i, undefined, undefined, { key: `k${i}` });
+    cluster.run(50);
+  };
+  for (let from = 0; from < 800; from += 20) setAtOnce(from, 20);
+  let bytes = 0;
+  cluster.onOutput = (from, frame) => {
+    if (from === owner) bytes += frame?.length ?? 0;
+  };
+  // the third copy is deferred, so retention removes half of these before their turn
+  setAtOnce(800, 100);
+  const bytesOfAll = owner.core.channels.store.keys.of('room')!.kept.get('k1')!.bytes.length * 900;
+  t.true(bytes < bytesOfAll / 2, `${bytes} bytes were sent, and all values have ${bytesOfAll}`);
+  t.deepEqual(
+    cluster.nodes.map(({ core }) => core.channels.store.keys.count),
+    [900, 900, 900],
+  );
+});

@@ -6,7 +6,6 @@ import { type Entry, messageIdOf } from '../../wire/entry.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
 import { markKept, viewOf } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
-import type { Pieces } from '../memory/pieces.js';
 import { matches } from '../pattern.js';
 import { KEY_BYTES, type Kept, Keys, type Newest } from './keys.js';
 import type { ChannelsOptions } from './options.js';
@@ -225,16 +224,9 @@ export class KeyStore {
     return result;
   }
 
-  /** Writes the slot's kept entries whose number is above `after`, until `pieces` is `until` long. Returns the last number. */
-  copy(slot: Slot, after: number, until: number, pieces: Pieces): number {
-    let last = after;
-    for (const { number, bytes } of this.#slots.get(slot) ?? []) {
-      if (number <= after) continue;
-      pieces.addBytes(bytes, 0, bytes.length);
-      last = number;
-      if (pieces.length >= until) break;
-    }
-    return last;
+  /** The kept entries of the slot, by rising number. */
+  keptIn(slot: Slot): Iterable<Kept> {
+    return this.#slots.get(slot) ?? [];
   }
 }
 

@@ -3,6 +3,7 @@
  * one more peer. Entries of all logs are sent in the order of their stamps (times), so a copy never gets a message before an
  * earlier one that is held here.
  */
+import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { NodeId } from '../../wire/ids.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Channel } from './channel.js';
@@ -92,9 +93,22 @@ export function copySlot(
 function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: number, pieces: Pieces): boolean {
   const progress = slot.logs.map((log) => log.progressOf(peer));
   const until = pieces.length + budget;
-  const last = keys.copy(slot.number, Math.max(...progress.map(({ keptUpTo }) => keptUpTo)), until, pieces);
+  const ofOwnLog = slot.own?.progressOf(peer);
+  let last = Math.max(...progress.map(({ keptUpTo }) => keptUpTo));
+  for (const kept of keys.keptIn(slot.number)) {
+    if (kept.number <= last) continue;
+    last = kept.number;
+    if (ofOwnLog === undefined || !hasValue(ofOwnLog, keys.read(kept)))
+      pieces.addBytes(kept.bytes, 0, kept.bytes.length);
+    if (pieces.length >= until) break;
+  }
   for (const ofLog of progress) ofLog.onKeptSent(last);
   return pieces.length < until;
+}
+
+/** A copy that has confirmed an entry has its value. But it may have missed the deletion that has erased the value since. */
+function hasValue({ log, match }: ReplicaProgress, entry: EntryReader): boolean {
+  return entry.s <= match && entry.isOfLog(log.id) && !entry.isErased;
 }
 
 /** The oldest entries of these logs that this node holds and the copy lacks, up to about `budget` bytes, ordered by stamp. */
