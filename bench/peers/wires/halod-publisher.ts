@@ -24,6 +24,12 @@ interface Answer {
   readonly results: readonly { readonly error?: { readonly code: string; readonly retry: boolean } }[];
 }
 
+/** Leaves out the results if none is an error, because parsing them would take CPU time from the nodes. */
+function parseAnswer(text: string): Answer {
+  const ref = text.includes('"error"') ? undefined : /^\{"type":"published","ref":(\d+)/.exec(text)?.[1];
+  return ref === undefined ? (JSON.parse(text) as Answer) : { type: 'published', ref: Number(ref), results: [] };
+}
+
 export class HalodPublisher implements PublisherWire {
   /** Callbacks of the load generator, and the channels. */
   readonly #link: PublisherLink;
@@ -59,7 +65,7 @@ export class HalodPublisher implements PublisherWire {
       link,
       { ...endpoint, path: '/v1/ws', protocol: 'halod.v1.json' },
       () => this.#socket.send('{"type":"connect","relay":true}'), // `relay`: do not redirect to another node
-      (data, start, end) => this.#onAnswer(JSON.parse(data.toString('utf8', start, end)) as Answer),
+      (data, start, end) => this.#onAnswer(parseAnswer(data.toString('latin1', start, end))),
     );
   }
 

@@ -5,8 +5,24 @@
 import { HalodPublisher } from './halod-publisher.js';
 import type { Wire } from './wire.js';
 
-const MESSAGE = '{"type":"message"';
-const POSITION = '"position":"';
+const MESSAGE = Buffer.from('{"type":"message"');
+const POSITION = Buffer.from('"position":"');
+const QUOTE = 0x22;
+
+/** The methods of `Buffer` cost more than this loop, and the load generator shares its cores with the nodes. */
+function isAt(data: Buffer, at: number, bytes: Buffer): boolean {
+  for (let i = 0; i < bytes.length; i++) if (data[at + i] !== bytes[i]) return false;
+  return true;
+}
+
+/** The characters of the position in a message. Only a reader that reconnects needs them as a string. */
+function copyPosition(data: Buffer, start: number, end: number, codes: number[]): void {
+  let at = end - POSITION.length;
+  while (at > start && !isAt(data, at, POSITION)) at--;
+  let length = 0;
+  for (at += POSITION.length; at < end && data[at] !== QUOTE; at++) codes[length++] = data[at]!;
+  codes.length = length;
+}
 
 /** A frame that is not a channel's message. */
 interface Control {
@@ -23,12 +39,16 @@ export const halod = (keeps: boolean): Wire => ({
     const isOwn = link.kind === 'own';
     const user = isOwn ? link.channel : `r${link.reader}`;
     const channel = isOwn ? `@${link.channel}` : link.channel;
-    let position = '';
+    let codes: number[] = [];
+    const position = (): string => String.fromCharCode(...codes);
+    const setPosition = (text: string): void => {
+      codes = [...Buffer.from(text)];
+    };
 
     function onControl(message: Control): void {
       switch (message.type) {
         case 'connected':
-          if (!isOwn) link.send(JSON.stringify({ type: 'subscribe', channel, after: position || 'now' }));
+          if (!isOwn) link.send(JSON.stringify({ type: 'subscribe', channel, after: position() || 'now' }));
           return;
         case 'redirect':
         case 'move': {
@@ -37,13 +57,14 @@ export const halod = (keeps: boolean): Wire => ({
         }
         case 'subscribed':
           if (message.channel !== channel) return;
-          position ||= message.position!; // a reader that resumes keeps its own: the messages in between are still to come
+          // a reader that resumes keeps its own: the messages in between are still to come
+          if (codes.length === 0) setPosition(message.position!);
           return link.ready();
         case 'position':
-          if (message.channel === channel) position = message.position!;
+          if (message.channel === channel) setPosition(message.position!);
           return;
         case 'gap':
-          position = message.position!;
+          setPosition(message.position!);
           return link.reportProblem(JSON.stringify(message));
         case 'error':
           return link.reportProblem(JSON.stringify(message));
@@ -52,17 +73,14 @@ export const halod = (keeps: boolean): Wire => ({
 
     return {
       upgrade() {
-        const after = isOwn && position !== '' ? `&after=${encodeURIComponent(position)}` : '';
+        const after = isOwn && codes.length > 0 ? `&after=${encodeURIComponent(position())}` : '';
         return { path: `/v1/ws?user=${user}${after}`, protocol: 'halod.v1.json' };
       },
       opened: () => {},
       message(data, start, end) {
-        if (data.toString('latin1', start, start + MESSAGE.length) !== MESSAGE)
-          return onControl(JSON.parse(data.toString('utf8', start, end)) as Control);
+        if (!isAt(data, start, MESSAGE)) return onControl(JSON.parse(data.toString('utf8', start, end)) as Control);
         link.deliver(data, start, end);
-        const frame = data.subarray(start, end);
-        const at = frame.lastIndexOf(POSITION) + POSITION.length;
-        position = frame.toString('latin1', at, frame.indexOf('"', at));
+        copyPosition(data, start, end, codes);
       },
     };
   },
