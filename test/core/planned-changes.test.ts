@@ -68,6 +68,16 @@ for (const [name, change] of Object.entries(CHANGES)) {
   });
 }
 
+test('all nodes adopt the table within one trip after a node has joined, without waiting for gossip', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(8);
+  cluster.run(1_000);
+  const { core } = cluster.start({ seeds: [0] });
+  cluster.runUntil(() => core.membership.get(core.id)!.state === 'alive', 10_000);
+  cluster.run(2 * cluster.delayMs);
+  t.deepEqual(cluster.nodes.map((node) => node.core.placement.listsAsLive(core.id)).slice(0, 8), Array(8).fill(true));
+});
+
 test('no slot has two owners if the others adopt the table later than the node that joins, as earlier releases do', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3, { slots: SLOTS });

@@ -217,7 +217,8 @@ export class Membership {
     this.#beginInput(now);
     if (state === 'alive') this.#founding.restoreFormerMembers(now);
     this.#ownRecord.update({ state }, now, 'own decision');
-    if (state === 'left')
+    // these states change the table, and publishes wait until all nodes have adopted it, so gossip alone is too slow
+    if (state === 'alive' || state === 'left')
       for (const peer of this.#links.peers)
         this.#send(peer, { type: 'news', records: [this.#self.record], claims: [] });
     this.#endInput();
