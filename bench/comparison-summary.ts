@@ -7,6 +7,7 @@ import { median, printed } from './harness/stats.js';
 import { centrifugo, centrifugoHistory } from './peers/centrifugo.js';
 import { halod, halodOneCopy } from './peers/halod.js';
 import { nats } from './peers/nats.js';
+import { rawCluster } from './peers/raw-cluster.js';
 import { rawWs } from './peers/raw-ws.js';
 import { socketioSharded } from './peers/socketio.js';
 import type { ComparedSystem } from './peers/system.js';
@@ -36,6 +37,7 @@ interface Row {
 const HTTP = { title: 'HTTP publishes/s, one message each', workload: requests, key: 'requestsPerSecond' };
 const AWAY = { workload: away, other: centrifugoHistory };
 const UNICAST = { title: 'deliveries/s to 1,000 users', workload: unicast, key: 'perSecond' };
+const P50 = { title: 'p50 ms at 1,000/s', workload: latency, key: 'p50Ms' };
 const P99_QUIET = { title: 'p99 ms at 1,000/s', workload: latency, key: 'p99Ms' };
 const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, key: 'p99Ms' };
 
@@ -44,7 +46,9 @@ const ROWS: readonly Row[] = [
   { ...HTTP, own: halodOneCopy, other: rawWs },
   { ...AWAY, title: 'ms to catch up on 5 × 1,000 messages, the first time', key: 'recoveryMs' },
   { ...AWAY, title: 'ms to catch up, later', key: 'laterMs' },
-  { title: 'p50 ms at 1,000/s', workload: latency, key: 'p50Ms', other: centrifugo },
+  { ...P50, other: centrifugo },
+  { ...P50, other: rawCluster },
+  { title: 'p99 ms at 1,000/s, in the first seconds', workload: latency, key: 'earlyP99Ms', other: centrifugo },
   { ...P99_QUIET, other: centrifugo },
   { ...P99_QUIET, other: socketioSharded },
   { ...P99_BUSY, other: centrifugo },
@@ -53,6 +57,7 @@ const ROWS: readonly Row[] = [
   { title: 'kB an idle connection', workload: idle, key: 'kBEach', other: centrifugo },
   { ...UNICAST, other: centrifugo },
   { ...UNICAST, other: nats },
+  { ...UNICAST, other: rawCluster },
   { ...UNICAST, own: halodOneCopy, other: nats },
   { title: 'ms until all receive after a kill', workload: crash, key: 'allServedMs', own: halodOneCopy, other: halod },
 ];

@@ -4,14 +4,14 @@ import { freePort, startServer } from '../harness/servers.js';
 import { rawWs } from './raw-ws.js';
 import { type ComparedSystem, pauseForLinks, type StartedCluster, scriptCommand } from './system.js';
 
-async function start(count: number, mode: 'copy' | 'no-copy'): Promise<StartedCluster> {
+async function start(count: number): Promise<StartedCluster> {
   const linkPorts: string[] = [];
   for (let index = 0; index < count; index++) linkPorts.push(String(await freePort()));
   const endpoints: { host: string; port: number }[] = [];
   const nodes: RunningProcess[] = [];
   for (let index = 0; index < count; index++) {
     const port = await freePort();
-    nodes.push(await startServer(scriptCommand('raw-cluster', port, String(index), mode, ...linkPorts), port));
+    nodes.push(await startServer(scriptCommand('raw-cluster', port, String(index), ...linkPorts), port));
     endpoints.push({ host: '127.0.0.1', port });
   }
   await pauseForLinks(count);
@@ -21,17 +21,9 @@ async function start(count: number, mode: 'copy' | 'no-copy'): Promise<StartedCl
 export const rawCluster: ComparedSystem = {
   ...rawWs,
   name: 'raw-cluster',
-  title: 'bare Node relays, with a copy',
+  title: 'bare Node relays',
   configuration: '`ws` 8 and plain TCP; the owner waits for one other node to confirm each message, but none stores it',
   isClustered: true,
   workloads: ['unicast', 'latency'],
-  start: (count) => start(count, 'copy'),
-};
-
-export const rawClusterNoCopy: ComparedSystem = {
-  ...rawCluster,
-  name: 'raw-cluster-no-copy',
-  title: 'bare Node relays',
-  configuration: '`ws` 8 and plain TCP; the owner delivers each message at once',
-  start: (count) => start(count, 'no-copy'),
+  start,
 };

@@ -3,7 +3,7 @@ import { centrifugo, centrifugoHistory } from './centrifugo.js';
 import { halod, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
 import { jetstream, nats } from './nats.js';
 import { nchan } from './nchan.js';
-import { rawCluster, rawClusterNoCopy } from './raw-cluster.js';
+import { rawCluster } from './raw-cluster.js';
 import { rawWs } from './raw-ws.js';
 import { socketioClassic, socketioHalod, socketioHalodRecovery, socketioSharded, socketioStreams } from './socketio.js';
 import type { ComparedSystem } from './system.js';
@@ -26,5 +26,4 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   socketioStreams,
   rawWs,
   rawCluster,
-  rawClusterNoCopy,
 ];

@@ -10,6 +10,8 @@ const WARM_UP_RATE = 8_000;
 const WARM_UP_MS = 5_000;
 /** More warm-up, at the rate to be measured. */
 const STEADY_RATE_MS = 1_500;
+/** A lower rate takes other paths through the code. Node compiles these within this time, which raises the p99 until then. */
+const LOW_RATE_SETTLING_MS = 12_000;
 
 export const latency: Workload = {
   name: 'latency',
@@ -18,6 +20,7 @@ export const latency: Workload = {
     { key: 'p50Ms', title: 'p50 ms', better: 'less' },
     { key: 'p99Ms', title: 'p99 ms', better: 'less' },
     { key: 'p999Ms', title: 'p99.9 ms', better: 'less' },
+    { key: 'earlyP99Ms', title: 'p99 ms in the first seconds', better: 'less' },
     { key: 'perSecond', title: 'delivered/s' },
     { key: 'serverMicros', title: 'server CPU µs per delivery', better: 'less' },
     { key: 'lateP99Ms', title: "delay of the generator's timer, p99 ms" },
@@ -35,7 +38,10 @@ export const latency: Workload = {
       await pause(500); // for messages that are still on their way
       await testbed.publisher.pace(rate);
       await pause(STEADY_RATE_MS);
-      return testbed.measure(seconds, 'each-reader');
+      const early = await testbed.measure(seconds, 'each-reader');
+      if (rate >= WARM_UP_RATE) return early;
+      await pause(LOW_RATE_SETTLING_MS);
+      return { ...(await testbed.measure(seconds, 'each-reader')), earlyP99Ms: early['p99Ms']! };
     },
   })),
 };

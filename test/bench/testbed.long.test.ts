@@ -1,6 +1,7 @@
 /** Runs the whole load generator once, as real processes on loopback, with a system that needs no installation. */
 import test from 'ava';
 import { Testbed } from '../../bench/harness/testbed.js';
+import { rawCluster } from '../../bench/peers/raw-cluster.js';
 import { rawWs } from '../../bench/peers/raw-ws.js';
 
 test('a run with raw ws delivers every message once, counts what is lost, and leaves no process behind', async (t) => {
@@ -20,4 +21,16 @@ test('a run with raw ws delivers every message once, counts what is lost, and le
   t.deepEqual(faults, { lost: 20, repeated: 0, reordered: 0, misrouted: 0, unreadable: 0 });
   t.deepEqual(problems, []);
   t.true(testbed.cluster.nodes.every((node) => !node.running()));
+});
+
+test('the bare relays deliver every message once and in order, to readers on all three nodes', async (t) => {
+  const testbed = await Testbed.open(rawCluster, 3, { kind: 'own', readers: 20, payloadBytes: 128 });
+  await testbed.connectAll();
+  await testbed.publisher.pace(2_000);
+  await testbed.readers.awaitDelivered(1_000, 30_000);
+  await testbed.publisher.stop();
+  const { figures, faults } = await testbed.outcome();
+  await testbed.close();
+  t.true(figures['sent']! >= 1_000);
+  t.deepEqual(faults, { lost: 0, repeated: 0, reordered: 0, misrouted: 0, unreadable: 0 });
 });

@@ -1,13 +1,12 @@
 /**
  * A node of `raw-cluster`. A message crosses the same sockets as in halod: to its owner, to one other node, back as a confirmation,
  * and to its reader. Nothing is checked or stored, and each socket is written once a turn.
- * Arguments: its port, its index, `copy` or `no-copy`, and the ports on which all nodes listen for each other.
+ * Arguments: its port, its index, and the ports on which all nodes listen for each other.
  */
 import { connect, createServer, type Socket } from 'node:net';
 import { type WebSocket, WebSocketServer } from 'ws';
 
-const [port, self, , ...linkPorts] = process.argv.slice(2).map(Number) as [number, number, number, ...number[]];
-const copies = process.argv[4] === 'copy' && linkPorts.length > 1;
+const [port, self, ...linkPorts] = process.argv.slice(2).map(Number) as [number, number, ...number[]];
 
 interface Link {
   socket?: Socket;
@@ -41,7 +40,7 @@ function flushSoon(): void {
 function publish(message: string, from: number): void {
   const owner = Number.parseInt(message.slice(1, message.indexOf(' ')), 10) % links.length;
   if (owner !== self) links[owner]!.output += `F${message}\n`;
-  else if (copies) {
+  else if (links.length > 1) {
     const link = links[from === self ? (self + 1) % links.length : from]!;
     link.output += `P${message}\n`;
     link.pushed.push(message);
