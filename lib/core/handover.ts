@@ -175,7 +175,7 @@ export class Handover {
     const areOffersDue = countedAt >= this.#offersAt;
     if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
     let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
-    // the last node has nobody to hand over to, but one whose successors have failed keeps entries that they need
+    // the last node has no successor. If successors exist but have failed, the entries count as unconfirmed
     const isLastNode = !next?.members.some(({ id }) => id !== this.#copies.self.id);
     for (const slot of isLastNode ? [] : this.#store.slots) {
       const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);

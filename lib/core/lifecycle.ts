@@ -89,8 +89,7 @@ export class Lifecycle {
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
     const isNewcomer = this.state === 'joining' && !this.#isAlive;
-    const hasSuccessors = this.#others().some(isLive);
-    this.#drainDeadline = now + (hasSuccessors ? this.#drainTimeoutMs : 0);
+    this.#drainDeadline = now + (this.#others().some(isLive) ? this.#drainTimeoutMs : 0);
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
     this.#enter('draining');
     // a newcomer owns no slots yet, so it can leave at once
@@ -151,7 +150,7 @@ export class Lifecycle {
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#handover.offerUnconfirmed(now);
-    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs;
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !this.#hasSuccessor();
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
@@ -172,15 +171,21 @@ export class Lifecycle {
     const { entriesLeft, oldestMs, countedAt } = unconfirmed;
     // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
     const isCopied = countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
-    const mayWait = !isCopied && this.#others().some(isLive);
-    if (lingeredMs < lingerMs + (mayWait ? extraLingerMs : 0)) return;
-    if (!isCopied && entriesLeft > 0) {
-      const cause = mayWait ? 'raise --drain-timeout' : 'the other nodes have failed';
-      this.#ports.warn(`this node leaves with up to ${entriesLeft} messages that no successor has confirmed; ${cause}`);
-    }
+    if (lingeredMs < lingerMs + (!isCopied && this.#hasSuccessor() ? extraLingerMs : 0)) return;
+    if (!isCopied && entriesLeft > 0)
+      this.#ports.warn(`this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`);
     this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('left');
     this.#report('left', unconfirmed);
+  }
+
+  #whyNotCopied(): string {
+    if (!this.#hasSuccessor()) return 'all other nodes have failed or are leaving';
+    return this.#leftAt >= this.#drainDeadline ? 'raise --drain-timeout' : 'a successor has not confirmed them';
+  }
+
+  #hasSuccessor(): boolean {
+    return this.#others().some((member) => isLive(member) && member.record.state !== 'draining');
   }
 
   #report(phase: DrainProgress['phase'], { slotsLeft, entriesLeft }: Unconfirmed): void {

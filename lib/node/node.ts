@@ -59,8 +59,8 @@ export interface Starter {
 const GENERATION_CHECK_MS = 10_000;
 /** A node that is still waiting for other nodes this long after its start emits a warning. */
 const SLOW_START_MS = 5_000;
-/** A drain is aborted if it takes this much longer than `--drain-timeout`. By then the core has given up and warned. */
-const DRAIN_GRACE_MS = LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs + 3 * LIFECYCLE_TIMES.drainStepMs;
+/** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
+const DRAIN_GRACE_MS = LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs + 1_000;
 
 export class Node extends AppCalls {
   readonly options: NodeOptions;

@@ -51,7 +51,27 @@ test('a node whose successor dies does not count its messages as handed over', (
   cluster.kill(successor);
   cluster.runUntil(() => leaver.core.state === 'left', 2 * DRAIN_TIMEOUT_MS);
   t.like(leaver.drainProgress, { phase: 'left', entriesLeft: entries });
-  t.regex(leaver.warnings.join(), /the other nodes have failed/);
+  t.regex(leaver.warnings.join(), /all other nodes have failed/);
+});
+
+test('a node whose successor falls silent does not blame its timeout', (t) => {
+  const { cluster, leaver, successor } = filledCluster(2);
+  const channel = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => leaver.core.homeOf(name).self)!;
+  leaver.core.drain(cluster.now);
+  cluster.runUntil(() => leaver.core.handover.offerUnconfirmed(cluster.now).oldestMs === 0, DRAIN_TIMEOUT_MS);
+  successor.alive = false;
+  cluster.publish(leaver, channel, 'late');
+  cluster.runUntil(() => leaver.core.state === 'left', DRAIN_TIMEOUT_MS);
+  t.regex(leaver.warnings.join(), /up to 1 messages not handed over: a successor has not confirmed them/);
+});
+
+test('a cluster with a failed member stops without waiting for it', (t) => {
+  const { cluster } = filledCluster(3);
+  const [failed, ...rest] = cluster.nodes;
+  cluster.kill(failed!);
+  cluster.run(2_000);
+  for (const { core } of rest) core.drain(cluster.now);
+  t.notThrows(() => cluster.runUntil(() => rest.every(({ core }) => core.state === 'left'), 2_000));
 });
 
 test('the last node of a cluster leaves at once, and without a warning', (t) => {
