@@ -29,7 +29,7 @@ export function whyNoSlowMotion(): string | undefined {
   }
 }
 
-/** `args`: those of `node`. Resolves with whether the program has succeeded. */
+/** `args` are passed to `node`. Resolves with true if the program succeeds. */
 export async function runInSlowMotion(args: readonly string[]): Promise<boolean> {
   const obstacle = whyNoSlowMotion();
   if (obstacle !== undefined) throw new Error(obstacle);

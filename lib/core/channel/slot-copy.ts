@@ -106,7 +106,7 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
   return pieces.length < until;
 }
 
-/** A copy that has confirmed an entry has its value. But it may have missed the deletion that has erased the value since. */
+/** A copy that has confirmed an entry has its value. But it may have missed a later deletion that erased the value. */
 function hasValue({ log, match }: ReplicaProgress, entry: EntryReader): boolean {
   return entry.s <= match && entry.isOfLog(log.id) && !entry.isErased;
 }

@@ -29,7 +29,7 @@ interface Awaited extends HeldLog {
 /** Costs (../slices.ts) of beginning to serve a slot, and each of its channels. */
 const SLOT_COST = 5;
 const CHANNEL_COST = 3;
-/** Enough for the slots that somebody waits for. The others follow in slices, because this code has rarely been compiled yet. */
+/** Enough for a few slots with waiting publishes. The rest follow in slices, because this code is usually not optimised yet. */
 const SERVE_AT_ONCE_COST = 100;
 /**
  * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about `slots` of them. The next begins
@@ -124,7 +124,7 @@ export class Takeover {
   }
 
   #askForGained(now: number): void {
-    // publishes that came during `takeoverDelayMs` could not hurry their slots
+    // `hurry` has no effect during `takeoverDelayMs`, so slots with queued publishes go first
     const slots = [...this.#owner.queuedSlots].filter((slot) => this.#gained.delete(slot));
     const dueShare = now >= this.#askAllBy ? 1 : (now - this.#askedAt) / (this.#askAllBy - this.#askedAt);
     const slotsMax = slots.length + Math.max(ROUNDS.slots, this.#gained.size * dueShare);

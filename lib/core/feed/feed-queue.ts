@@ -14,7 +14,7 @@ const QUEUE_MS = 1_500;
 
 export class FeedQueue {
   readonly #waiting = new Set<Feed>();
-  /** One iterator for all time, because a new one would first step over all that were deleted. */
+  /** The iterator is reused, because a new one would have to skip every deleted entry. */
   readonly #next = this.#waiting.values();
   readonly #unanswered = new Set<Feed>();
   #beganAt = 0;

@@ -40,7 +40,7 @@ export class Feeds {
   readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
   #lastIdSeed = 0;
   #lastStreamId = 0;
-  /** The time of the last call that began work in slices. */
+  /** The latest time that a caller has passed, for work that continues in slices. */
   #calledAt = 0;
   readonly #catchUp: ReaderCatchUp;
   readonly #revisitAll: (budget: number) => void;

@@ -240,7 +240,7 @@ export class Suspicions {
 
   /** Declares the member failed if its time is up. Returns when to evaluate the suspicion again. */
   #evaluateDue(entry: MemberEntry, suspicion: Suspicion, now: number): number {
-    // a node that has left gets no more gossip, and its last copies may fill the link, so silence tells it nothing
+    // a node that has left gets no more gossip, and its pushes may saturate the link, so a silent peer may be fine
     if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
     suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
     if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {
