@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { CommandError, EXIT } from './failure.js';
-import { colour, note, printJson, printLine } from './output.js';
+import { colour, countOf, note, printJson, printLine } from './output.js';
 import {
   type ClusterAnswer,
   type ClusterNode,
@@ -49,7 +49,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     if (node.state === 'failed') throw new CommandError('node-failed', `${node.url} ended before it had left`);
     // -1 connections means that their number is not known yet
     if (node.slots !== reportedSlots && !options.json)
-      note(`  ${node.slots} slots and ${Math.max(0, node.connections)} clients remain`);
+      note(`  ${countOf(node.slots, 'slot')} and ${countOf(Math.max(0, node.connections), 'client')} remain`);
     reportedSlots = node.slots;
   }
   await freed;

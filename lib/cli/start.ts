@@ -14,7 +14,7 @@ import type { SeedRefusal } from '../node/links/link-warnings.js';
 import { Node } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
-import { colour, escaped, formatCount, note, printJson, printLine } from './output.js';
+import { colour, countOf, escaped, note, printJson, printLine } from './output.js';
 import { joinGroup, runWorkers } from './workers.js';
 
 /** The process exits this long after the command has ended, so that its last output is still written. */
@@ -94,7 +94,7 @@ function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: numb
 }
 
 function describeRestored({ messages, channels, damaged }: Restored): string {
-  const found = `${formatCount(messages)} ${messages === 1 ? 'message' : 'messages'} of ${formatCount(channels)} ${channels === 1 ? 'channel' : 'channels'}`;
+  const found = `${countOf(messages, 'message')} of ${countOf(channels, 'channel')}`;
   return damaged === 0 ? found : `${found} (damaged records were skipped)`;
 }
 
@@ -151,7 +151,7 @@ class StartReporter {
       `${colour('bold', 'halod')} node ${id} serves ${colour('cyan', url)} after ${(tookMs / 1_000).toFixed(2)} s`,
     );
     printLine(
-      `  cluster   ${options.cluster}, ${others === 0 ? 'alone so far' : `with ${formatCount(others)} other ${others === 1 ? 'node' : 'nodes'}`}; history ${options.data === '' ? 'in memory' : `on disk in ${options.data}`}`,
+      `  cluster   ${options.cluster}, ${others === 0 ? 'alone so far' : `with ${countOf(others, 'other node')}`}; history ${options.data === '' ? 'in memory' : `on disk in ${options.data}`}`,
     );
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
@@ -177,7 +177,7 @@ class StartReporter {
   }
 
   #reportProgress({ phase, slotsLeft, sessionsLeft, entriesLeft }: DrainProgress): void {
-    const text = `  ${phase}: ${formatCount(slotsLeft)} slots, ${formatCount(sessionsLeft)} clients and ${formatCount(entriesLeft)} messages to hand over`;
+    const text = `  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`;
     if (text === this.#lastProgress || this.#isSilent) return;
     this.#lastProgress = text;
     if (this.#json) printJson({ event: 'drain', phase, slotsLeft, sessionsLeft, entriesLeft });

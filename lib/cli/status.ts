@@ -55,7 +55,7 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
   const live = nodes.filter(isLive);
   const clients = live.reduce((sum, node) => sum + Math.max(0, node.connections), 0);
   return [
-    `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} copies, iteration ${iteration}`,
+    `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} ${copies === 1 ? 'copy' : 'copies'}, iteration ${iteration}`,
     ...(cluster.wanted ? [formatWanted(cluster.wanted)] : []),
     '',
     shareBar(cluster, BAR_COLUMNS),

@@ -176,7 +176,7 @@ export class Lifecycle {
       this.#ports.warn(`this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`);
     this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('left');
-    this.#report('left', unconfirmed);
+    this.#report('left', isCopied ? { slotsLeft: 0, entriesLeft: 0 } : unconfirmed);
   }
 
   #whyNotCopied(): string {
@@ -188,7 +188,10 @@ export class Lifecycle {
     return this.#others().some((member) => isLive(member) && member.record.state !== 'draining');
   }
 
-  #report(phase: DrainProgress['phase'], { slotsLeft, entriesLeft }: Unconfirmed): void {
+  #report(
+    phase: DrainProgress['phase'],
+    { slotsLeft, entriesLeft }: Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>,
+  ): void {
     this.#ports.onDrainProgress({ phase, slotsLeft, entriesLeft, sessionsLeft: this.#ports.sessionCount() });
   }
 
