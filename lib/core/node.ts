@@ -58,8 +58,6 @@ export class Core {
   #isStopped = false;
   /** The last iteration that this node and a peer had in common. */
   #sharedIteration = '';
-  /** The stored members, as text to compare. */
-  #storedMembers = '';
   #wakeAt = 0;
   #idCount = 0;
   /** 72 random bits, so that no two nodes create the same id. */
@@ -439,15 +437,10 @@ export class Core {
     this.sessions.onTable(now);
   }
 
-  /** Stores failed members too, because in an outage of the whole cluster the last node to die has seen all others fail. */
   #storeMembers(state: NodeState): void {
     if (this.#ports.savedMembership === undefined || state === 'starting' || state === 'joining') return;
-    const others = this.membership.members().filter((m) => m.id !== this.id && m.record.state === 'alive');
-    const hasLeft = state === 'left';
-    const stored = `${hasLeft} ${others.map((m) => `${m.id} ${m.record.generation} ${m.record.url}`).join()}`;
-    if (stored === this.#storedMembers) return;
-    this.#storedMembers = stored;
-    this.#ports.savedMembership.write({ members: others.map((m) => m.record), hasLeft });
+    const changed = this.#parts.memberMemory.takeChange(this.membership.members(), state === 'left');
+    if (changed !== null) this.#ports.savedMembership.write(changed);
   }
 
   get #ownershipChanged(): boolean {

@@ -27,6 +27,7 @@ import { LostLogs } from './history/lost-logs.js';
 import { RemoteReads } from './history/remote-reads.js';
 import { Lifecycle } from './lifecycle.js';
 import { Membership } from './membership/membership.js';
+import { expectedMembers, MemberMemory } from './membership/memory.js';
 import type { MembershipOptions } from './membership/options.js';
 import { isLive } from './membership/types.js';
 import { PeerNetwork } from './peer-network.js';
@@ -85,6 +86,7 @@ export class Parts {
   readonly clock: ClusterClock;
   readonly network: PeerNetwork;
   readonly load: ClusterLoad;
+  readonly memberMemory: MemberMemory;
   readonly membership: Membership;
   readonly placement: Placement;
   readonly directory: Directory;
@@ -124,6 +126,7 @@ export class Parts {
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = this.#createNetwork();
     this.load = new ClusterLoad(id, options.scaling, options.channels.copies);
+    this.memberMemory = new MemberMemory(id, options.channels.copies);
     this.membership = this.#createMembership({
       ...options.membership,
       savedMembership,
@@ -138,7 +141,7 @@ export class Parts {
       onPlanned: () => core.planChanged(),
     });
     this.directory = new Directory(this.membership, this.placement, this.network);
-    this.channels = this.#createChannels(isFirstNode);
+    this.channels = this.#createChannels(seeds.length === 0 && expectedMembers(savedMembership).length === 0);
     const { store, copies } = this.channels;
     this.lostLogs = new LostLogs(store, copies, isFirstNode);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);
@@ -221,6 +224,7 @@ export class Parts {
       onSuperseded: (generation) => ports.onSuperseded(generation),
       onTransition: (id, from, to, record, because) => {
         ports.onEvent({ type: 'member', id, from, to, because });
+        if (id !== options.id) this.memberMemory.onTransition(record, to, this.lifecycle.state === 'draining');
         if (to === 'forgotten') this.network.forget(id);
         else this.network.onMemberRelease(id, record.version);
         if (from === undefined) this.network.onNewMember(id);
@@ -228,7 +232,8 @@ export class Parts {
     });
   }
 
-  #createChannels(isFirstNode: boolean): Channels {
+  /** `startsAlone`: this node expects no other, so it can only go by its own clock. */
+  #createChannels(startsAlone: boolean): Channels {
     const ports = this.#ports;
     return new Channels(
       { ...this.#options.channels, slots: this.#options.table.slots },
@@ -243,7 +248,7 @@ export class Parts {
         journal: ports.journal,
         commits: ports.commits,
         timeAt: (now) => this.clock.at(now),
-        isTimeKnown: () => isFirstNode || this.clock.wasCompared,
+        isTimeKnown: () => startsAlone || this.clock.wasCompared,
         slotOf: (channel) => slotOf(channel, this.#options.table.slots),
         hasReaders: (channel) => this.feeds.hasReaders(channel),
         hasGone: (channel, user, now) => this.presence.hasGone(channel, user, now),

@@ -181,6 +181,24 @@ test('a node whose seed does not answer warns that it waits, and joins once the 
   await until(() => restarted.core.cluster().nodes.length === 2);
 });
 
+test('after all nodes were stopped at once, the first one back reports a gap for what it lacks', async (t) => {
+  const directory = await mkdtemp(join(tmpdir(), 'halod-'));
+  const optionsOf = (index: number) => ({ copies: 1, data: join(directory, String(index)) });
+  const first = await startNode(t, optionsOf(0));
+  const second = await startNode(t, { ...optionsOf(1), seeds: [first.url] });
+  await until(() => first.core.placement.table.members.length === 2);
+  const channel = `@${userOfOtherNode(first)}`;
+  await second.publish(channel, 'only on the second node');
+  await Promise.all([first.close(), second.close()]);
+
+  const restarted = await startNode(t, optionsOf(0));
+  const { messages, gap } = await restarted.history(channel, { after: 'start' });
+  t.true(gap ? messages.length === 0 : messages.length === 1, `${messages.length} messages, gap: ${gap}`);
+  t.is(restarted.core.membership.get(second.core.id)?.state, 'failed');
+  await restarted.close();
+  await rm(directory, { recursive: true });
+});
+
 test('of two processes with the same identity, exactly one stops', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'halod-'));
   t.teardown(() => rm(directory, { recursive: true }));

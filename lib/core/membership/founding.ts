@@ -17,7 +17,7 @@
  */
 import type { MemberRecord } from '../../wire/membership.js';
 import type { Gossip } from './gossip.js';
-import type { SavedMembership } from './memory.js';
+import { expectedMembers, type SavedMembership } from './memory.js';
 import type { MembershipOptions } from './options.js';
 import type { DialFailure } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
@@ -41,6 +41,7 @@ export interface FoundingParts {
 export class Founding {
   readonly #parts: FoundingParts;
   readonly #saved: SavedMembership;
+  readonly #expected: readonly MemberRecord[];
   readonly #bootstrap: boolean;
   /** A group may start a cluster only if its size has not changed for this long, twice the normal time for an answer. */
   readonly #quietMs: number;
@@ -58,6 +59,7 @@ export class Founding {
   constructor(options: MembershipOptions, parts: FoundingParts) {
     this.#parts = parts;
     this.#saved = options.savedMembership ?? NOTHING_SAVED;
+    this.#expected = expectedMembers(this.#saved);
     this.#bootstrap = options.bootstrap ?? false;
     this.#quietMs = 2 * options.timing.probeTimeoutMs;
     this.#seedCount = options.seeds.length + (options.omitsOwnSeed ? 1 : 0);
@@ -119,7 +121,7 @@ export class Founding {
   }
 
   #mayStartAlone(now: number): boolean {
-    if (this.#seeds.size === 0 && this.#saved.members.length === 0) return true;
+    if (this.#seeds.size === 0 && this.#expected.length === 0) return true;
     if (now - this.#startedAt < SEARCH_MS) return false;
     return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);
   }
@@ -128,7 +130,7 @@ export class Founding {
   get #expectedCount(): number {
     const { url } = this.#parts.self.record;
     const otherSeeds = [...this.#seeds].filter(([seed, state]) => seed !== url && state !== 'self');
-    return 1 + Math.max(otherSeeds.length, new Set(this.#saved.members.map((member) => member.url)).size);
+    return 1 + Math.max(otherSeeds.length, new Set(this.#expected.map((member) => member.url)).size);
   }
 
   /** Whether half of the seeds or more reject this node. Fewer may be strangers that have got the address of a seed. */

@@ -3,15 +3,61 @@
  * would believe that it is alone.
  */
 import { Packr, Unpackr } from 'msgpackr';
+import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { type MemberRecord, packRecord, unpackRecord } from '../../wire/membership.js';
+import type { Member } from './types.js';
 
 const MAGIC = 'halod members 1';
 
 export interface SavedMembership {
+  /** Those whose record says `draining` are not expected back, but may hold history that this node lacks. */
   readonly members: readonly MemberRecord[];
   /** This node left the cluster before it stopped. The members stayed, so they may have newer history than this node. */
   readonly hasLeft: boolean;
+}
+
+/** The members for which a node waits after its restart. */
+export function expectedMembers(saved: SavedMembership | null): readonly MemberRecord[] {
+  return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
+}
+
+/** Decides which members to store. Failed ones are among them, because in an outage the last node to die has seen all others fail. */
+export class MemberMemory {
+  readonly #self: NodeId;
+  readonly #copies: number;
+  /** Members that drain, or have left while this node was draining. If all nodes stop together, none hands over its history. */
+  readonly #leaving = new Map<NodeId, MemberRecord>();
+  /** What was stored last, as text to compare. */
+  #stored = '';
+
+  constructor(self: NodeId, copies: number) {
+    this.#self = self;
+    this.#copies = copies;
+  }
+
+  /** Another member has a new state. `isDraining`: this node drains. */
+  onTransition(record: MemberRecord, to: Member['state'], isDraining: boolean): void {
+    if (record.state === 'draining' && to !== 'forgotten') this.#leaving.set(record.id, record);
+    else if (to !== 'left' || !isDraining) this.#leaving.delete(record.id);
+  }
+
+  /** What to store now; null if that has not changed. */
+  takeChange(members: readonly Member[], hasLeft: boolean): SavedMembership | null {
+    const staying = members.filter(({ id, record }) => id !== this.#self && record.state === 'alive');
+    const saved = this.#withLeaving({ members: staying.map(({ record }) => record), hasLeft });
+    const text = `${saved.hasLeft} ${saved.members.map((m) => `${m.id} ${m.generation} ${m.url} ${m.state}`).join()}`;
+    if (text === this.#stored) return null;
+    this.#stored = text;
+    return saved;
+  }
+
+  #withLeaving(staying: SavedMembership): SavedMembership {
+    const members = [...staying.members, ...this.#leaving.values()];
+    const holdsAll = members.length < this.#copies;
+    const hasHandedOver = staying.hasLeft && staying.members.length > 0;
+    return holdsAll || hasHandedOver ? staying : { members, hasLeft: false };
+  }
 }
 
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
