@@ -209,6 +209,17 @@ test('when the owner of the channel dies, clients see no leave or join of users 
   expectMembers(t, [fresh.sink], ['fresh', 'stays', 'watcher0', 'watcher1']);
 });
 
+test('the first list waits for a node that reports its users late', (t) => {
+  const cluster = startCluster(3);
+  const [owner, slow] = ownerAndOther(cluster);
+  enter(cluster, slow, 'ann');
+  cluster.run(200);
+  cluster.onOutput = (from) => void Object.assign(cluster, { delayMs: from === slow ? 600 : 1 });
+  const { sink } = enter(cluster, owner, 'bob', {});
+  cluster.runUntil(() => sink.ofType('members').length > 0, 5_000);
+  expectMembers(t, [sink], ['ann', 'bob']);
+});
+
 test('a client that already has the current list does not get it again', (t) => {
   const cluster = startCluster(1);
   const [node] = cluster.nodes as [TestNode];

@@ -123,13 +123,4 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     profile: 'moves',
     runsMax: 10,
   },
-  {
-    name: "a client's first list is whatever the new owner knows so far",
-    file: 'core/presence/roster-view',
-    find: "#firstList = 'unchecked';",
-    replace: "#firstList = 'good';",
-    rule: 'wrong answer',
-    profile: 'deaths',
-    runsMax: 200,
-  },
 ];
