@@ -420,7 +420,10 @@ export class Core {
     // a member that only others have met may not exist
     const members = this.membership.members().filter((m) => isLive(m) && m.met);
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
-    const machines = countMachines(table.members.map(({ id }) => this.membership.get(id)!));
+    const listed = table.members.map(({ id }) => this.membership.get(id)!);
+    const machines = countMachines(
+      listed.filter((m) => isLive(m) || !this.#parts.memberMemory.hasStoppedWithPreviousProcess(m)),
+    );
     this.channels.setTable(table, live, now, machines);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered

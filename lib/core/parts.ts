@@ -126,7 +126,7 @@ export class Parts {
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = this.#createNetwork();
     this.load = new ClusterLoad(id, options.scaling, options.channels.copies);
-    this.memberMemory = new MemberMemory(id, options.channels.copies);
+    this.memberMemory = new MemberMemory(id, options.channels.copies, savedMembership);
     this.membership = this.#createMembership({
       ...options.membership,
       savedMembership,

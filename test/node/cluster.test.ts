@@ -1,8 +1,9 @@
 /** Clusters of real nodes: where publishes and clients go, and which nodes may join. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
+import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from './running.js';
@@ -181,22 +182,35 @@ test('a node whose seed does not answer warns that it waits, and joins once the 
   await until(() => restarted.core.cluster().nodes.length === 2);
 });
 
-test('after all nodes were stopped at once, the first one back reports a gap for what it lacks', async (t) => {
+/** Stops all nodes at once, and starts the first again. `channel` has a message, and its owner was another node. */
+async function restartFirstOf(t: ExecutionContext, count: number, options: { readonly copies?: number }) {
   const directory = await mkdtemp(join(tmpdir(), 'halod-'));
-  const optionsOf = (index: number) => ({ copies: 1, data: join(directory, String(index)) });
+  const optionsOf = (index: number) => ({ ...options, data: join(directory, String(index)) });
   const first = await startNode(t, optionsOf(0));
-  const second = await startNode(t, { ...optionsOf(1), seeds: [first.url] });
-  await until(() => first.core.placement.table.members.length === 2);
+  const nodes = [first];
+  for (let i = 1; i < count; i++) nodes.push(await startNode(t, { ...optionsOf(i), seeds: [first.url] }));
+  await until(() => nodes.every(({ core }) => core.placement.table.members.length === count));
   const channel = `@${userOfOtherNode(first)}`;
-  await second.publish(channel, 'only on the second node');
-  await Promise.all([first.close(), second.close()]);
-
+  await first.publish(channel, 'before the stop');
+  await Promise.all(nodes.map((node) => node.close()));
+  const saved = decodeSavedMembership(await readFile(join(optionsOf(0).data, 'members')));
+  t.deepEqual(saved.members, [], 'an earlier release would wait for these');
   const restarted = await startNode(t, optionsOf(0));
+  t.teardown(() => restarted.close().then(() => rm(directory, { recursive: true })));
+  return { restarted, channel };
+}
+
+test('after all nodes were stopped at once, the first one back reports a gap for what it lacks', async (t) => {
+  const { restarted, channel } = await restartFirstOf(t, 2, { copies: 1 });
   const { messages, gap } = await restarted.history(channel, { after: 'start' });
-  t.true(gap ? messages.length === 0 : messages.length === 1, `${messages.length} messages, gap: ${gap}`);
-  t.is(restarted.core.membership.get(second.core.id)?.state, 'failed');
-  await restarted.close();
-  await rm(directory, { recursive: true });
+  // the other node may have handed the message over before it heard that this one was leaving too
+  t.is(messages.length, gap ? 0 : 1);
+  t.is(restarted.core.placement.table.members.filter(({ live }) => !live).length, 1);
+});
+
+test('after all nodes were stopped at once, the first one back accepts publishes', async (t) => {
+  const { restarted, channel } = await restartFirstOf(t, 4, {});
+  t.like(await restarted.publish(channel, 'after the stop'), { copies: 1 });
 });
 
 test('of two processes with the same identity, exactly one stops', async (t) => {

@@ -47,7 +47,7 @@ export class LostLogs {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #searches = new Map<LogId, Search>();
-  /** This node was started without seeds. */
+  /** This node was started without seeds or stored members. */
   readonly #isFounder: boolean;
 
   constructor(store: ChannelStore, copies: Copies, isFounder: boolean) {

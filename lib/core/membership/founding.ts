@@ -142,7 +142,7 @@ export class Founding {
   /** Whether a member that stayed when this node left is still away. */
   get #mayBeOutdated(): boolean {
     if (!this.#saved.hasLeft || this.#bootstrap) return false;
-    return this.#saved.members.some(({ id }) => !this.#parts.view.get(id)?.live);
+    return this.#expected.some(({ id }) => !this.#parts.view.get(id)?.live);
   }
 
   #countSeeds(state: SeedState): number {

@@ -13,7 +13,7 @@ const MAGIC = 'halod members 1';
 export interface SavedMembership {
   /** Those whose record says `draining` are not expected back, but may hold history that this node lacks. */
   readonly members: readonly MemberRecord[];
-  /** This node left the cluster before it stopped. The members stayed, so they may have newer history than this node. */
+  /** This node left the cluster before it stopped. If members stayed, they may have newer history than this node. */
   readonly hasLeft: boolean;
 }
 
@@ -22,18 +22,30 @@ export function expectedMembers(saved: SavedMembership | null): readonly MemberR
   return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
 }
 
+export function leavingMembers(saved: SavedMembership | null): readonly MemberRecord[] {
+  return saved?.members.filter(({ state }) => state === 'draining') ?? [];
+}
+
 /** Decides which members to store. Failed ones are among them, because in an outage the last node to die has seen all others fail. */
 export class MemberMemory {
   readonly #self: NodeId;
   readonly #copies: number;
   /** Members that drain, or have left while this node was draining. If all nodes stop together, none hands over its history. */
   readonly #leaving = new Map<NodeId, MemberRecord>();
+  /** The generations of the members that were leaving when the previous process stopped. */
+  readonly #leftBefore: ReadonlyMap<NodeId, number>;
   /** What was stored last, as text to compare. */
   #stored = '';
 
-  constructor(self: NodeId, copies: number) {
+  constructor(self: NodeId, copies: number, saved: SavedMembership | null) {
     this.#self = self;
     this.#copies = copies;
+    this.#leftBefore = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
+  }
+
+  /** Such a member stays in the table for its history, but is not cut off, so it does not count for `--when-short`. */
+  hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
+    return this.#leftBefore.get(id) === record.generation;
   }
 
   /** Another member has a new state. `isDraining`: this node drains. */

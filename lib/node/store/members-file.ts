@@ -2,11 +2,20 @@
  * The file `members` in the directory of `--data`: the members of the cluster, and whether this node has left it. From it, the
  * first node that is back after an outage knows which others to wait for. Without `--data` this is lost when the process ends.
  */
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { decodeSavedMembership, encodeSavedMembership, type SavedMembership } from '../../core/membership/memory.js';
+import {
+  decodeSavedMembership,
+  encodeSavedMembership,
+  expectedMembers,
+  leavingMembers,
+  type SavedMembership,
+} from '../../core/membership/memory.js';
 import { readIfThere, setAside, writeAtomically } from './directory.js';
 
 export const MEMBERS_FILE = 'members';
+/** Members that were leaving are in a second file with this suffix, because earlier releases would wait for them. */
+const LEAVING_SUFFIX = '-leaving';
 
 export class MembersFile {
   readonly #path: string;
@@ -24,14 +33,9 @@ export class MembersFile {
   static async open(directory: string, warn: (text: string) => void): Promise<MembersFile> {
     if (directory === '') return new MembersFile('', null, warn);
     const path = join(directory, MEMBERS_FILE);
-    try {
-      const bytes = await readIfThere(path);
-      return new MembersFile(path, bytes && decodeSavedMembership(bytes), warn);
-    } catch (error) {
-      const aside = await setAside(path);
-      warn(`could not read ${path}, starting without it: ${(error as Error).message}; it is kept as ${aside}`);
-      return new MembersFile(path, null, warn);
-    }
+    const saved = await readOrSetAside(path, warn);
+    const leaving = (await readOrSetAside(path + LEAVING_SUFFIX, warn))?.members ?? [];
+    return new MembersFile(path, saved && { ...saved, members: [...saved.members, ...leaving] }, warn);
   }
 
   read(): SavedMembership | null {
@@ -53,11 +57,31 @@ export class MembersFile {
     for (let written: SavedMembership | null = null; written !== this.#saved; ) {
       written = this.#saved;
       try {
-        await writeAtomically(this.#path, encodeSavedMembership(written!), 0o600);
+        await this.#writeBoth(written!);
       } catch (error) {
         this.#warn(`could not write ${this.#path}: ${(error as Error).message}`);
       }
     }
     this.#writing = null;
+  }
+
+  async #writeBoth(saved: SavedMembership): Promise<void> {
+    const write = (path: string, members: SavedMembership['members']): Promise<void> =>
+      writeAtomically(path, encodeSavedMembership({ ...saved, members }), 0o600);
+    const leaving = leavingMembers(saved);
+    if (leaving.length > 0) await write(this.#path + LEAVING_SUFFIX, leaving);
+    await write(this.#path, expectedMembers(saved));
+    if (leaving.length === 0) await rm(this.#path + LEAVING_SUFFIX, { force: true });
+  }
+}
+
+async function readOrSetAside(path: string, warn: (text: string) => void): Promise<SavedMembership | null> {
+  try {
+    const bytes = await readIfThere(path);
+    return bytes && decodeSavedMembership(bytes);
+  } catch (error) {
+    const aside = await setAside(path);
+    warn(`could not read ${path}, starting without it: ${(error as Error).message}; it is kept as ${aside}`);
+    return null;
   }
 }
