@@ -197,7 +197,7 @@ export class Channels {
 
   /** This node owns the slot according to its table. It may still be collecting what other nodes hold of the slot. */
   owns(slot: Slot): boolean {
-    return this.copies.role(slot) !== ROLE.none;
+    return this.copies.owns(slot);
   }
 
   /** This node owns the slot, accepts publishes to it, and delivers its messages. */

@@ -140,6 +140,11 @@ export class Copies {
     return this.#roles[slot] ?? ROLE.none;
   }
 
+  /** The table names this node as the owner. It may still be taking the slot over. */
+  owns(slot: Slot): boolean {
+    return this.role(slot) !== ROLE.none;
+  }
+
   serve(slot: Slot): void {
     this.#roles[slot] = ROLE.serving;
   }

@@ -8,7 +8,7 @@ import { Deque } from '../memory/deque.js';
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
-import { type Copies, ROLE } from './copies.js';
+import type { Copies } from './copies.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
@@ -305,7 +305,7 @@ export class Delivery {
    * publishers have to send them again to the new owners.
    */
   onSlotsLost(): void {
-    const isLost = ({ number }: ParentSlot): boolean => this.#copies.role(number) === ROLE.none;
+    const isLost = ({ number }: ParentSlot): boolean => !this.#copies.owns(number);
     for (const slot of this.#heldUp.keys()) if (isLost(slot)) this.#heldUp.delete(slot);
     for (const [log, pending] of this.#uncommitted) {
       if (!isLost(log.slot)) continue;

@@ -115,7 +115,7 @@ export class Takeover {
 
   lose(slots: readonly Slot[], now: number): void {
     if (slots.length === 0) return;
-    const isLost = (slot: Slot): boolean => this.#copies.role(slot) === ROLE.none;
+    const isLost = (slot: Slot): boolean => !this.#copies.owns(slot);
     for (const waiting of [this.#gained, this.#ready])
       for (const slot of waiting) if (isLost(slot)) waiting.delete(slot);
     this.#delivery.onSlotsLost();
@@ -171,7 +171,7 @@ export class Takeover {
     if (request === 0) return;
     const until = now + this.#store.options.extraCopyMs;
     for (const log of held) {
-      if (this.#copies.role(log.slot) === ROLE.none || !this.#lacks(log)) continue;
+      if (!this.#copies.owns(log.slot) || !this.#lacks(log)) continue;
       this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
     }
     this.#unanswered.get(request)?.waitingFor.delete(peer);
