@@ -64,6 +64,8 @@ export class Lifecycle {
   #isAlive = false;
   #adoptionDeadline = 0;
   #drainDeadline = 0;
+  /** Nodes that were live when the drain began. One that fails may only be cut off, unless its address refuses connections. */
+  #mayReturn = new Set<NodeId>();
   #leftAt = 0;
   #wakeAt = Number.POSITIVE_INFINITY;
 
@@ -89,12 +91,19 @@ export class Lifecycle {
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
     const isNewcomer = this.state === 'joining' && !this.#isAlive;
-    this.#drainDeadline = now + (this.#others().some(isLive) ? this.#drainTimeoutMs : 0);
+    const live = this.#others().filter(isLive);
+    this.#mayReturn = new Set(live.map(({ id }) => id));
+    this.#drainDeadline = now + (live.length > 0 ? this.#drainTimeoutMs : 0);
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
     this.#enter('draining');
     // a newcomer owns no slots yet, so it can leave at once
     if (isNewcomer) return this.#leave(now);
     this.#ports.announce('draining', now);
+  }
+
+  /** No process listens at the address of this peer. */
+  onRefused(peer: NodeId): void {
+    this.#mayReturn.delete(peer);
   }
 
   nextWakeAt(): number {
@@ -150,7 +159,7 @@ export class Lifecycle {
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#handover.offerUnconfirmed(now);
-    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !this.#hasSuccessor();
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !this.#expectsSuccessor();
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
@@ -186,6 +195,12 @@ export class Lifecycle {
 
   #hasSuccessor(): boolean {
     return this.#others().some((member) => isLive(member) && member.record.state !== 'draining');
+  }
+
+  #expectsSuccessor(): boolean {
+    const isCutOff = ({ id, state, record }: Member): boolean =>
+      state === 'failed' && record.state === 'alive' && this.#mayReturn.has(id);
+    return this.#hasSuccessor() || this.#others().some(isCutOff);
   }
 
   #report(

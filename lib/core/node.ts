@@ -234,6 +234,7 @@ export class Core {
     this.#parts.revocationSpread.onLinkDown(peer);
     this.#inbox.onPeerReset(peer, now);
     this.membership.onLinkDown(peer, why, now);
+    if (why === 'refused') this.#parts.lifecycle.onRefused(peer);
     this.#afterInput(now);
   }
 

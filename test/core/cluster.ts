@@ -99,6 +99,7 @@ export class TestCluster {
       release?: string;
       sessionsPerSecond?: number;
       clientsMax?: number;
+      drainTimeoutMs?: number;
       scaling?: ScalingOptions;
       /** Journal records from which the node restores its history. */
       records?: Iterable<Uint8Array>;
@@ -128,7 +129,7 @@ export class TestCluster {
         sessionsPerSecond: options.sessionsPerSecond ?? 2_000,
         ...(options.clientsMax === undefined ? {} : { clientsMax: options.clientsMax }),
         tokenLifetimeMs: 86_400_000,
-        drainTimeoutMs: 10_000,
+        drainTimeoutMs: options.drainTimeoutMs ?? 10_000,
         scaling: options.scaling ?? SCALING_DEFAULTS,
       },
       this.#ports(index),

@@ -5,9 +5,9 @@ import { TestCluster, type TestNode } from './cluster.js';
 const MESSAGES = 2_000;
 const DRAIN_TIMEOUT_MS = 10_000;
 
-function filledCluster(nodes: number) {
+function filledCluster(nodes: number, drainTimeoutMs = DRAIN_TIMEOUT_MS) {
   const cluster = new TestCluster();
-  cluster.startAll(nodes, { slots: 256, channels: { copies: 1, acks: 1 } });
+  cluster.startAll(nodes, { slots: 256, drainTimeoutMs, channels: { copies: 1, acks: 1 } });
   const [leaver, successor] = cluster.nodes as [TestNode, TestNode];
   for (let i = 0; i < MESSAGES; i++) {
     cluster.publish(leaver, `c${i % 1_000}`, 'x'.repeat(32_000));
@@ -49,9 +49,23 @@ test('a node whose successor dies does not count its messages as handed over', (
   const { entries } = leaver.core.channels.store.sizes;
   leaver.core.drain(cluster.now);
   cluster.kill(successor);
-  cluster.runUntil(() => leaver.core.state === 'left', 2 * DRAIN_TIMEOUT_MS);
+  cluster.runUntil(() => leaver.core.state === 'left', DRAIN_TIMEOUT_MS / 2);
   t.like(leaver.drainProgress, { phase: 'left', entriesLeft: entries });
   t.regex(leaver.warnings.join(), /all other nodes have failed/);
+});
+
+test('a node that is cut off from its only successor waits for it, and then hands everything over', (t) => {
+  const { cluster, leaver, successor } = filledCluster(2, 60_000);
+  leaver.core.drain(cluster.now);
+  cluster.dropsFramesSilently = true;
+  cluster.cut(leaver, successor);
+  cluster.runUntil(() => leaver.core.membership.get(successor.core.id)?.state === 'failed', 50_000);
+  cluster.run(6_000);
+  t.is(leaver.core.state, 'draining');
+  cluster.heal();
+  cluster.runUntil(() => leaver.core.state === 'left', 20_000);
+  t.is(successor.core.channels.store.sizes.entries, MESSAGES);
+  t.deepEqual(leaver.warnings, []);
 });
 
 test('a node whose successor falls silent does not blame its timeout', (t) => {
