@@ -27,7 +27,7 @@ import { LostLogs } from './history/lost-logs.js';
 import { RemoteReads } from './history/remote-reads.js';
 import { Lifecycle } from './lifecycle.js';
 import { Membership } from './membership/membership.js';
-import { expectedMembers, MemberMemory } from './membership/memory.js';
+import { expectsNoOthers, leavingMembers, MemberMemory } from './membership/memory.js';
 import type { MembershipOptions } from './membership/options.js';
 import { isLive } from './membership/types.js';
 import { PeerNetwork } from './peer-network.js';
@@ -120,8 +120,9 @@ export class Parts {
     this.#core = core;
     const { id, seeds } = options.membership;
     const savedMembership = ports.savedMembership?.read() ?? null;
-    // this node knows of no other, so it starts a cluster
-    const isFirstNode = seeds.length === 0 && (savedMembership?.members.length ?? 0) === 0;
+    const startsAlone = expectsNoOthers(seeds, savedMembership);
+    // nor does any other node hold history that this one lacks
+    const isFirstNode = startsAlone && leavingMembers(savedMembership).length === 0;
     this.slices = new Slices(() => core.requestFlush(), ports.realNow);
     this.clock = new ClusterClock(() => ports.wallNow());
     this.network = this.#createNetwork();
@@ -141,7 +142,7 @@ export class Parts {
       onPlanned: () => core.planChanged(),
     });
     this.directory = new Directory(this.membership, this.placement, this.network);
-    this.channels = this.#createChannels(seeds.length === 0 && expectedMembers(savedMembership).length === 0);
+    this.channels = this.#createChannels(startsAlone);
     const { store, copies } = this.channels;
     this.lostLogs = new LostLogs(store, copies, isFirstNode);
     this.localReads = new LocalReads(this.channels, this.lostLogs, this.clock);

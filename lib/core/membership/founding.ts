@@ -17,7 +17,7 @@
  */
 import type { MemberRecord } from '../../wire/membership.js';
 import type { Gossip } from './gossip.js';
-import { expectedMembers, type SavedMembership } from './memory.js';
+import { expectedMembers, expectsNoOthers, type SavedMembership } from './memory.js';
 import type { MembershipOptions } from './options.js';
 import type { DialFailure } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
@@ -121,7 +121,7 @@ export class Founding {
   }
 
   #mayStartAlone(now: number): boolean {
-    if (this.#seeds.size === 0 && this.#expected.length === 0) return true;
+    if (expectsNoOthers([...this.#seeds.keys()], this.#saved)) return true;
     if (now - this.#startedAt < SEARCH_MS) return false;
     return this.#bootstrap || (this.#expectedCount === 1 && !this.#isRejected);
   }

@@ -22,6 +22,11 @@ export function expectedMembers(saved: SavedMembership | null): readonly MemberR
   return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
 }
 
+/** The node has no other to wait for, and may start a cluster at once. */
+export function expectsNoOthers(seeds: readonly string[], saved: SavedMembership | null): boolean {
+  return seeds.length === 0 && expectedMembers(saved).length === 0;
+}
+
 export function leavingMembers(saved: SavedMembership | null): readonly MemberRecord[] {
   return saved?.members.filter(({ state }) => state === 'draining') ?? [];
 }
