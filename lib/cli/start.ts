@@ -2,7 +2,9 @@
  * `halod start`: runs a node in this process until a signal or a drain ends it. After the first signal the node hands over
  * slots and clients. A second signal ends the process at once.
  */
+
 import cluster from 'node:cluster';
+import { isDeepStrictEqual } from 'node:util';
 import { missingSecurity, usesTokens } from '../config/complete.js';
 import type { NodeOptions } from '../config/options.js';
 import { resolveOptions } from '../config/resolve.js';
@@ -98,6 +100,8 @@ function describeRestored({ messages, channels, damaged }: Restored): string {
   return damaged === 0 ? found : `${found} (damaged records were skipped)`;
 }
 
+const PROGRESS_INTERVAL_MS = 1_000;
+
 /** Prints the events of the node, as text or as JSON. */
 class StartReporter {
   readonly #node: Node;
@@ -105,7 +109,8 @@ class StartReporter {
   #serving = false;
   #hasReportedDraining = false;
   #isSilent = false;
-  #lastProgress = '';
+  #lastProgress: DrainProgress | null = null;
+  #lastProgressAt = 0;
   /** Warnings to print once the node is ready, because the ready line must come first on stdout. */
   #pendingWarnings: string[] = [];
 
@@ -176,11 +181,15 @@ class StartReporter {
     else note('leaving: handing over slots and moving clients; a second signal stops at once');
   }
 
-  #reportProgress({ phase, slotsLeft, sessionsLeft, entriesLeft }: DrainProgress): void {
-    const text = `  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`;
-    if (text === this.#lastProgress || this.#isSilent) return;
-    this.#lastProgress = text;
+  #reportProgress(progress: DrainProgress): void {
+    if (this.#isSilent || isDeepStrictEqual(progress, this.#lastProgress)) return;
+    // under load the figures change ten times a second, which is too fast to read
+    const isTooSoon = !this.#json && performance.now() - this.#lastProgressAt < PROGRESS_INTERVAL_MS;
+    if (isTooSoon && progress.phase === this.#lastProgress?.phase) return;
+    this.#lastProgress = progress;
+    this.#lastProgressAt = performance.now();
+    const { phase, slotsLeft, sessionsLeft, entriesLeft } = progress;
     if (this.#json) printJson({ event: 'drain', phase, slotsLeft, sessionsLeft, entriesLeft });
-    else note(text);
+    else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
 }
