@@ -4,6 +4,7 @@
  */
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { MalformedFrame } from './errors.js';
+import { type FrameHead, readFlatFrame, writeFlatFrame } from './flat-frame.js';
 import { LIMITS } from './limits.js';
 import { scanMsgpack } from './msgpack-scan.js';
 import type { EncodedMessage } from './routing.js';
@@ -25,9 +26,21 @@ export interface PeerFrame {
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 
+/** The head of the last frame that was written. Frames from peers mostly have the same. */
+let head = headOf('', '');
+
+function headOf(viewDigest: string, iteration: string): FrameHead {
+  return { viewDigest, iteration, bytes: pack([viewDigest, iteration]).subarray(1) };
+}
+
 export function encodeFrame(viewDigest: string, iteration: string, messages: readonly EncodedMessage[]): Uint8Array {
+  if (viewDigest !== head.viewDigest || iteration !== head.iteration) head = headOf(viewDigest, iteration);
+  return writeFlatFrame(head, messages) ?? pack([viewDigest, iteration, ...messages]);
+}
+
+function pack(values: readonly unknown[]): Buffer {
   // copied, so that msgpackr can use its buffer again: each new one is so large that it needs new pages from the system
-  const bytes = Buffer.from(packr.pack([viewDigest, iteration, ...messages], RESET_BUFFER_MODE));
+  const bytes = Buffer.from(packr.pack(values, RESET_BUFFER_MODE));
   // after a large frame msgpackr would keep a buffer of four times its size, so give it a small one again
   if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACK_BUFFER_BYTES));
   return bytes;
@@ -36,14 +49,19 @@ export function encodeFrame(viewDigest: string, iteration: string, messages: rea
 /** @throws Error if the bytes are not a valid frame */
 export function decodeFrame(bytes: Uint8Array): PeerFrame {
   if (bytes.length > LIMITS.peerFrameBytesMax) throw new MalformedFrame('frame over its limit');
-  // reject record types first, because msgpackr would compile a function for each: 68 kB of them block for half a second
-  scanMsgpack(bytes, LIMITS.peerFrameValuesMax);
-  const array: unknown = unpackr.unpack(bytes);
+  const array = readFlatFrame(head, bytes) ?? unpack(bytes);
   if (!Array.isArray(array) || array.length < 2) throw new MalformedFrame('a frame must be an array');
-  const [viewDigest, iteration, ...messages] = array as unknown[];
+  const { 0: viewDigest, 1: iteration } = array as unknown[];
+  const messages = array.slice(2) as unknown[];
   if (!isDigest(viewDigest) || !isDigest(iteration)) throw new MalformedFrame('a frame must begin with two digests');
   for (const message of messages) if (!Array.isArray(message)) throw new MalformedFrame('a message must be an array');
   return { viewDigest, iteration, messages: messages as EncodedMessage[] };
+}
+
+function unpack(bytes: Uint8Array): unknown {
+  // reject record types first, because msgpackr would compile a function for each: 68 kB of them block for half a second
+  scanMsgpack(bytes, LIMITS.peerFrameValuesMax);
+  return unpackr.unpack(bytes);
 }
 
 function isDigest(value: unknown): value is string {
