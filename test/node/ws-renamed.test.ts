@@ -4,7 +4,8 @@ import { Module } from 'node:module';
 import { sep } from 'node:path';
 import test from 'ava';
 
-const PRIVATE_NAMES = /\b(_socket|_receiver|_maxPayload|_loop|_bufferedBytes|_messageLength|setSocket)\b/g;
+const PRIVATE_NAMES =
+  /\b(_socket|_receiver|_maxPayload|_loop|_bufferedBytes|_messageLength|_state|_fragmented|setSocket)\b/g;
 
 type Compile = (source: string, file: string, ...rest: unknown[]) => unknown;
 const loader = Module.prototype as unknown as { _compile: Compile };

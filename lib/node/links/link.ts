@@ -9,7 +9,7 @@ import { HandshakeError, type Refusal, type RefusalCode, type Role, refusalReaso
 import { LIMITS } from '../../wire/limits.js';
 import { escapeControls } from '../log.js';
 import { binaryHead } from '../transports/frames.js';
-import { bypassesWs, limitPayload, rememberSocket, socketOf } from '../transports/ws-internals.js';
+import { bypassesWs, limitPayload, readWholeMessages, rememberSocket, socketOf } from '../transports/ws-internals.js';
 import { Handshake, type HandshakeStep, type LinkPeer, type LocalNode } from './handshake.js';
 import { frameFromV1, frameToV1 } from './legacy-v1.js';
 import type { LinkCipher } from './link-cipher.js';
@@ -238,6 +238,7 @@ export class PeerLink {
     this.#cipher = this.#handshake!.cipher;
     // until now, only messages as small as those of the handshake were allowed
     limitPayload(this.#socket, LIMITS.peerFrameBytesMax);
+    readWholeMessages(this.#socket, this.role === 'listener', (payload) => this.#onMessage(payload, true));
     this.#handshake = null;
     this.upAt = performance.now();
     const refusal = this.#owner.onReady(this, peer);

@@ -165,6 +165,21 @@ export function binaryHead(length: number, isMasked: boolean): Buffer {
   return head;
 }
 
+/**
+ * The payload of the frame at `start`, if that is complete, is a whole binary message below 64 KiB, and has a head like that of
+ * `binaryHead`. Otherwise null.
+ */
+export function binaryPayloadAt(bytes: Buffer, start: number, isMasked: boolean): Buffer | null {
+  if (start + 2 > bytes.length || bytes[start] !== BINARY_FRAME) return null;
+  let length = bytes[start + 1]! ^ (isMasked ? MASKED : 0);
+  const maskAt = start + (length < 126 ? 2 : 4);
+  const payloadAt = maskAt + (isMasked ? MASK_BYTES : 0);
+  if (length > 126 || payloadAt > bytes.length) return null;
+  if (length === 126) length = bytes[start + 2]! * 256 + bytes[start + 3]!;
+  for (let at = maskAt; at < payloadAt; at++) if (bytes[at] !== 0) return null;
+  return payloadAt + length <= bytes.length ? bytes.subarray(payloadAt, payloadAt + length) : null;
+}
+
 /** Bytes before a payload of this length: RFC 6455 encodes the length in 7, 16 or 64 bits. */
 function headBytes(length: number): number {
   return length < 126 ? 2 : length < 65_536 ? 4 : 10;

@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import * as wsPackage from 'ws';
 import { WebSocket } from 'ws';
 import { LIMITS } from '../../wire/limits.js';
+import { binaryPayloadAt } from './frames.js';
 
 /** Whether frames can be written directly to the socket, which depends on internals of ws. */
 export const bypassesWs = typeof (WebSocket.prototype as unknown as { setSocket?: unknown }).setSocket === 'function';
@@ -31,6 +32,9 @@ interface Receiver {
   /** Bytes in the buffer of ws, and of the fragments of a message before them. */
   readonly _bufferedBytes?: number;
   readonly _messageLength?: number;
+  /** Both are 0 between two messages. */
+  readonly _state?: number;
+  readonly _fragmented?: number;
   readonly writable?: boolean;
   write?(bytes: Buffer): boolean;
 }
@@ -78,6 +82,28 @@ export function stopParsing(ws: WebSocket): void {
 export function parseRest(ws: WebSocket): void {
   const receiver = receiverOf(ws);
   if (receiver?.writable === true && unreadInputBytes(ws) > 0) receiver.write?.(NO_BYTES);
+}
+
+/**
+ * From now on `onMessage` gets the binary messages that arrive in one piece (see `binaryPayloadAt`), without the parser of ws, which
+ * would take a twentieth of the time that nodes spend on a single message. ws emits all others, in their order. The connection must
+ * accept messages of 64 KiB. `isMasked`: the other side has opened it.
+ */
+export function readWholeMessages(ws: WebSocket, isMasked: boolean, onMessage: (payload: Buffer) => void): void {
+  const receiver = receiverOf(ws);
+  const parse = receiver?.write?.bind(receiver);
+  if (receiver === null || parse === undefined) return;
+  receiver.write = (chunk) => {
+    let at = 0;
+    while (receiver._state === 0 && receiver._fragmented === 0 && receiver._bufferedBytes === 0 && receiver.writable) {
+      const payload = binaryPayloadAt(chunk, at, isMasked);
+      if (payload === null) break;
+      at = payload.byteOffset - chunk.byteOffset + payload.length;
+      onMessage(payload);
+      if (at === chunk.length) return true;
+    }
+    return parse(chunk.subarray(at));
+  };
 }
 
 /**
