@@ -108,6 +108,11 @@ export class EventQueue {
 
   // the receiver
 
+  /** The next batch would not grow if the receiver waited. */
+  get hasFullBatch(): boolean {
+    return this.#batches.length > 0 || this.#waiting.size >= LIMITS.webhookEventsPerRequestMax;
+  }
+
   /** null if nothing waits. A batch that failed comes again as the same object, unless some of it is outdated. */
   next(): EventBatch | null {
     for (;;) {

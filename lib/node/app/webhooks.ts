@@ -15,6 +15,8 @@ import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 
 const ANSWER_TIMEOUT_MS = 10_000;
+/** A request costs far more than an event in it, so after each one events collect for this long, unless there are enough. */
+const COLLECT_MS = 20;
 const FIRST_RETRY_DELAY_MS = 500;
 const RETRY_DELAY_MAX_MS = 5_000;
 /** These statuses object to the content of a request, so the same request would get them again. */
@@ -88,7 +90,10 @@ export class Webhooks {
       if (outcome === 'failed' && batch.events.length > 0) {
         await pause(waitMs * (0.5 + Math.random() / 2), undefined, { ref: false });
         waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS);
-      } else waitMs = FIRST_RETRY_DELAY_MS;
+      } else {
+        waitMs = FIRST_RETRY_DELAY_MS;
+        if (batch.events.length > 0 && !feed.hasFullBatch && !this.#isClosed) await pause(COLLECT_MS);
+      }
     }
     this.#isSending = false;
   }

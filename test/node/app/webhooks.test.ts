@@ -50,6 +50,17 @@ test('the app receives events, signed as in Standard Webhooks', async (t) => {
   }
 });
 
+test('events of users who connect one after the other share requests', async (t) => {
+  const app = await startApp(t);
+  const node = await startNode(t, { eventsUrl: app.url, eventsSecret: 'a secret that only this test uses' });
+  const startedAt = performance.now();
+  for (let i = 0; i < 90; i++) await new TestSocket(t, `${node.url}/v1/ws?user=u${i}`).opened();
+  await until(() => app.requests.flatMap(typesOf).length === 90);
+  // a slow machine only raises this limit; a timer may fire a millisecond early
+  const requestsMax = 1 + (performance.now() - startedAt) / 19;
+  t.true(app.requests.filter((request) => typesOf(request).length > 0).length <= requestsMax);
+});
+
 for (const [made, secret] of [
   ['openssl rand -hex 32', randomBytes(32).toString('hex')],
   ['openssl rand -base64 32', randomBytes(32).toString('base64')],
