@@ -10,8 +10,8 @@ const WARM_UP_RATE = 8_000;
 const WARM_UP_MS = 5_000;
 /** More warm-up, at the rate to be measured. */
 const STEADY_RATE_MS = 1_500;
-/** A lower rate takes other paths through the code. Node compiles these within this time, which raises the p99 until then. */
-const LOW_RATE_SETTLING_MS = 12_000;
+/** Each rate takes other paths through the code. Until Node has compiled these, its compiler threads raise the p99. */
+const SETTLING_MS = { lowRate: 30_000, highRate: 10_000 } as const;
 
 export const latency: Workload = {
   name: 'latency',
@@ -39,8 +39,7 @@ export const latency: Workload = {
       await testbed.publisher.pace(rate);
       await pause(STEADY_RATE_MS);
       const early = await testbed.measure(seconds, 'each-reader');
-      if (rate >= WARM_UP_RATE) return early;
-      await pause(LOW_RATE_SETTLING_MS);
+      await pause(rate < WARM_UP_RATE ? SETTLING_MS.lowRate : SETTLING_MS.highRate);
       return { ...(await testbed.measure(seconds, 'each-reader')), earlyP99Ms: early['p99Ms']! };
     },
   })),
