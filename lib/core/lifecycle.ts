@@ -39,6 +39,8 @@ export interface LifecyclePorts {
   hurryTable(now: number): void;
   /** True once another node uses the same table as this node, and that table includes this node. */
   isAdopted(): boolean;
+  /** The last attempt to connect to this peer showed that it is not at its address. */
+  isRefusing(peer: NodeId): boolean;
   /** Announces to the cluster that this node is now in this state. */
   announce(state: 'alive' | 'draining' | 'left', now: number): void;
   sessionCount(): number;
@@ -63,9 +65,8 @@ export class Lifecycle {
   /** This node has announced that it is alive. */
   #isAlive = false;
   #adoptionDeadline = 0;
+  #drainBeganAt = 0;
   #drainDeadline = 0;
-  /** Nodes that were live when the drain began. One that fails may only be cut off, unless its address refuses connections. */
-  #mayReturn = new Set<NodeId>();
   #leftAt = 0;
   #wakeAt = Number.POSITIVE_INFINITY;
 
@@ -91,19 +92,13 @@ export class Lifecycle {
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
     const isNewcomer = this.state === 'joining' && !this.#isAlive;
-    const live = this.#others().filter(isLive);
-    this.#mayReturn = new Set(live.map(({ id }) => id));
-    this.#drainDeadline = now + (live.length > 0 ? this.#drainTimeoutMs : 0);
+    this.#drainBeganAt = now;
+    this.#drainDeadline = now + (this.#others().some(isLive) ? this.#drainTimeoutMs : 0);
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
     this.#enter('draining');
     // a newcomer owns no slots yet, so it can leave at once
     if (isNewcomer) return this.#leave(now);
     this.#ports.announce('draining', now);
-  }
-
-  /** No process listens at the address of this peer. */
-  onRefused(peer: NodeId): void {
-    this.#mayReturn.delete(peer);
   }
 
   nextWakeAt(): number {
@@ -159,7 +154,7 @@ export class Lifecycle {
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#handover.offerUnconfirmed(now);
-    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !this.#expectsSuccessor();
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || this.#mayBeCutOff());
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
@@ -197,10 +192,11 @@ export class Lifecycle {
     return this.#others().some((member) => isLive(member) && member.record.state !== 'draining');
   }
 
-  #expectsSuccessor(): boolean {
-    const isCutOff = ({ id, state, record }: Member): boolean =>
-      state === 'failed' && record.state === 'alive' && this.#mayReturn.has(id);
-    return this.#hasSuccessor() || this.#others().some(isCutOff);
+  /** All other nodes have failed during this drain, and one of them might be unreachable rather than dead. */
+  #mayBeCutOff(): boolean {
+    const peers = this.#others().filter((member) => isLive(member) || member.stateSince >= this.#drainBeganAt);
+    const haveAllFailed = peers.every(({ state, record }) => state === 'failed' && record.state === 'alive');
+    return haveAllFailed && peers.some(({ id }) => !this.#ports.isRefusing(id));
   }
 
   #report(

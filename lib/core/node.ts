@@ -22,7 +22,7 @@ import { Contradiction, InvariantBroken, JournalError } from './errors.js';
 import type { Handover } from './handover.js';
 import type { HistoryQueries } from './history/history-queries.js';
 import type { Membership } from './membership/membership.js';
-import { countMachines, type DialFailure, isLive } from './membership/types.js';
+import { countMachines, type DialFailure, isLive, type LinkDownReason } from './membership/types.js';
 import { type CoreOptions, Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
 import type { Placement } from './placement.js';
@@ -227,14 +227,12 @@ export class Core {
     this.#afterInput(now);
   }
 
-  /** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
-  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void {
-    this.#parts.network.onLinkDown(peer, why !== 'idle');
+  onLinkDown(peer: NodeId, why: LinkDownReason, now: number): void {
+    this.#parts.network.onLinkDown(peer, why);
     this.channels.onPeerDown(peer, now);
     this.#parts.revocationSpread.onLinkDown(peer);
     this.#inbox.onPeerReset(peer, now);
     this.membership.onLinkDown(peer, why, now);
-    if (why === 'refused') this.#parts.lifecycle.onRefused(peer);
     this.#afterInput(now);
   }
 

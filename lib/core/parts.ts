@@ -121,7 +121,7 @@ export class Parts {
     const { id, seeds } = options.membership;
     const savedMembership = ports.savedMembership?.read() ?? null;
     const startsAlone = expectsNoOthers(seeds, savedMembership);
-    // nor does any other node hold history that this one lacks
+    // members that were stopped together with this node may hold history that it lacks
     const isFirstNode = startsAlone && leavingMembers(savedMembership).length === 0;
     this.slices = new Slices(() => core.requestFlush(), ports.realNow);
     this.clock = new ClusterClock(() => ports.wallNow());
@@ -417,6 +417,7 @@ export class Parts {
         hasSynced: (now) => this.membership.hasSynced(now),
         hurryTable: (now) => this.membership.hurryTable(now),
         isAdopted: () => this.#core.isTableShared(),
+        isRefusing: (peer) => this.network.isRefusing(peer),
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,
         closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),

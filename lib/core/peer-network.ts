@@ -10,6 +10,7 @@ import type { NodeId } from '../wire/ids.js';
 import { encodeFrame } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
 import type { ClusterClock } from './clock.js';
+import type { LinkDownReason } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
 
 export const REPORT_INTERVAL_MS = 2_000;
@@ -36,6 +37,8 @@ export class PeerNetwork {
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since. */
   readonly #unreachable = new Set<NodeId>();
+  /** Those of them whose address refused the last connection. */
+  readonly #refusing = new Set<NodeId>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
   /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
@@ -68,17 +71,21 @@ export class PeerNetwork {
     else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
     this.#unreachable.delete(peer);
+    this.#refusing.delete(peer);
     this.#sendTime(peer, now);
   }
 
-  /** `isBroken`: the link was not closed on purpose. */
-  onLinkDown(peer: NodeId, isBroken: boolean): void {
+  onLinkDown(peer: NodeId, why: LinkDownReason): void {
     this.#linked.delete(peer);
+    this.#refusing.delete(peer);
     this.#outboxes.delete(peer);
     if (this.#ports.urlOf(peer) === undefined) {
       this.#connections.delete(peer);
       this.#oldPeers.delete(peer);
-    } else if (isBroken) this.#unreachable.add(peer);
+    } else if (why !== 'idle') {
+      this.#unreachable.add(peer);
+      if (why === 'refused') this.#refusing.add(peer);
+    }
   }
 
   /** Clocks are compared immediately, so that a node with a wrong date does not store messages with that date. */
@@ -109,6 +116,7 @@ export class PeerNetwork {
     this.#connections.delete(peer);
     if (!this.#linked.has(peer)) this.#oldPeers.delete(peer);
     this.#clock.forget(peer);
+    this.#refusing.delete(peer);
     this.#unreachable.delete(peer);
   }
 
@@ -119,6 +127,10 @@ export class PeerNetwork {
 
   isUnreachable(peer: NodeId): boolean {
     return this.#unreachable.has(peer);
+  }
+
+  isRefusing(peer: NodeId): boolean {
+    return this.#refusing.has(peer);
   }
 
   /** The owner itself, or another peer if the link with the owner is broken. */

@@ -1,6 +1,6 @@
 /**
  * Writes and reads the frames (peer-frame.ts) that carry nearly all publishes: those with a few flat messages, whose fields are
- * small numbers, bytes and empty lists. For these, msgpackr would take a twelfth of the time that nodes spend on a single message.
+ * unsigned 32-bit numbers, bytes and empty lists. For these, msgpackr would take a twelfth of the time that nodes spend on a single message.
  * Both functions return null for any other frame, and otherwise give the same result as msgpackr.
  */
 import { bufferOver } from './bytes.js';

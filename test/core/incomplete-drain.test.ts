@@ -88,6 +88,18 @@ test('a cluster with a failed member stops without waiting for it', (t) => {
   t.notThrows(() => cluster.runUntil(() => rest.every(({ core }) => core.state === 'left'), 2_000));
 });
 
+for (const fate of ['killed', 'silent']) {
+  test(`a cluster stops without waiting for a member that was ${fate} a moment before`, (t) => {
+    const { cluster } = filledCluster(4, 60_000);
+    const [lost, ...rest] = cluster.nodes;
+    cluster.dropsFramesSilently = fate === 'silent';
+    cluster.kill(lost!);
+    cluster.run(4);
+    for (const { core } of rest) core.drain(cluster.now);
+    t.notThrows(() => cluster.runUntil(() => rest.every(({ core }) => core.state === 'left'), 10_000));
+  });
+}
+
 test('the last node of a cluster leaves at once, and without a warning', (t) => {
   const { cluster, leaver } = filledCluster(1);
   leaver.core.drain(cluster.now);

@@ -34,7 +34,7 @@ test('a member counts as old for as long as its latest link was of the older ver
   network.onLinkUp(A, 2, 0);
   t.false(network.hasOldPeer, 'a member that is about to link refuses no publish');
   network.onLinkUp(B, 1, 0);
-  network.onLinkDown(B, false);
+  network.onLinkDown(B, 'idle');
   t.true(network.hasOldPeer, 'an idle link that is closed changes nothing');
   network.onLinkUp(B, 2, 0);
   t.false(network.hasOldPeer);

@@ -20,7 +20,7 @@ import { Reconnector } from './reconnector.js';
 import { compareVersions, type RecordVersion } from './record.js';
 import { Suspicions } from './suspicions.js';
 import { TableSchedule } from './table-schedule.js';
-import type { DialFailure, Member, MemberState, MembershipPorts } from './types.js';
+import type { DialFailure, LinkDownReason, Member, MemberState, MembershipPorts } from './types.js';
 import { UnmetMembers } from './unmet-members.js';
 import { type MemberEntry, MembershipView } from './view.js';
 
@@ -263,7 +263,7 @@ export class Membership {
   }
 
   /** The link has ended, or could not be opened. `idle`: this node no longer needed it, so the peer may be fine. */
-  onLinkDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle', now: number): void {
+  onLinkDown(peer: NodeId, why: LinkDownReason, now: number): void {
     if (this.#isStopped) return;
     this.#beginInput(now);
     this.#links.delete(peer);

@@ -39,6 +39,9 @@ export function countMachines(members: readonly Member[]): number {
  */
 export type DialFailure = 'refused' | 'timeout' | 'rejected' | 'incompatible' | 'self';
 
+/** `refused`: the peer's address refuses connections. `idle`: this node closed the unused link, so the peer may be fine. */
+export type LinkDownReason = 'closed' | 'refused' | 'timeout' | 'idle';
+
 export interface MembershipPorts {
   /** Sends over the link with `to`, or opens one to `url`. If that fails, the message is lost and `onLinkDown` says why. */
   send(to: NodeId, url: string, message: MembershipMessage): void;

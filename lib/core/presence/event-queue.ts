@@ -109,7 +109,7 @@ export class EventQueue {
   // the receiver
 
   /** The next batch would not grow if the receiver waited. */
-  get hasFullBatch(): boolean {
+  get hasCompleteBatch(): boolean {
     return this.#batches.length > 0 || this.#waiting.size >= LIMITS.webhookEventsPerRequestMax;
   }
 

@@ -15,7 +15,7 @@ import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 
 const ANSWER_TIMEOUT_MS = 10_000;
-/** A request costs far more than an event in it, so after each one events collect for this long, unless there are enough. */
+/** A request costs far more than an event in it, so after each one events collect for this long, unless a batch is ready. */
 const COLLECT_MS = 20;
 const FIRST_RETRY_DELAY_MS = 500;
 const RETRY_DELAY_MAX_MS = 5_000;
@@ -92,7 +92,7 @@ export class Webhooks {
         waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS);
       } else {
         waitMs = FIRST_RETRY_DELAY_MS;
-        if (batch.events.length > 0 && !feed.hasFullBatch && !this.#isClosed) await pause(COLLECT_MS);
+        if (batch.events.length > 0 && !feed.hasCompleteBatch && !this.#isClosed) await pause(COLLECT_MS);
       }
     }
     this.#isSending = false;

@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import type { LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { WebSocket } from 'ws';
-import type { DialFailure } from '../../core/membership/types.js';
+import type { DialFailure, LinkDownReason } from '../../core/membership/types.js';
 import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -29,7 +29,7 @@ export interface PeerLinksPorts {
   /** `dialled`: the seed, if `dial` opened this link. */
   onUp(peer: LinkPeer, dialled: string | undefined): void;
   /** `refused`: the peer is gone from its URL. `idle`: the link was closed on purpose or replaced, so the peer may be fine. */
-  onDown(peer: NodeId, why: 'closed' | 'refused' | 'timeout' | 'idle'): void;
+  onDown(peer: NodeId, why: LinkDownReason): void;
   onDialFailed(seed: string, why: DialFailure, end: LinkEnd): void;
   /** A link has ended before it was up. `seed`: the one that it was dialled for. */
   onHandshakeFailed(link: Pick<PeerLink, 'role' | 'remote' | 'peer'>, end: LinkEnd, seed: string | undefined): void;

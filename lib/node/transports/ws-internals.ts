@@ -87,7 +87,7 @@ export function parseRest(ws: WebSocket): void {
 /**
  * From now on `onMessage` gets the binary messages that arrive in one piece (see `binaryPayloadAt`), without the parser of ws, which
  * would take a twentieth of the time that nodes spend on a single message. ws emits all others, in their order. The connection must
- * accept messages of 64 KiB. `isMasked`: the other side has opened it.
+ * accept messages of 64 KiB. `isMasked`: this side is the listener.
  */
 export function readWholeMessages(ws: WebSocket, isMasked: boolean, onMessage: (payload: Buffer) => void): void {
   const receiver = receiverOf(ws);
