@@ -34,7 +34,10 @@ export type ReplicationMessage =
       readonly slots: readonly Slot[];
       readonly held: readonly HeldLog[];
     }
-  /** 24: answers `offer` (`request` is 0) or `ask`: what the sender holds of the offered logs, or of the requested slots. */
+  /**
+   * 24: answers `offer` (`request` is 0) or `ask`: what the sender holds of the offered logs, or of the requested slots.
+   * It also follows a push with only a part of a slot.
+   */
   | {
       readonly type: 'inventory';
       readonly request: number;

@@ -206,7 +206,9 @@ export class Receiver {
 
   /** A peer has said how much it holds of these logs; −1 if it does not know one. */
   onHeld(peer: Peer, held: readonly HeldLog[], now: number): void {
-    for (const { slot, logId, heldUpTo } of held) {
+    for (const ofPeer of held) {
+      const { slot, logId, heldUpTo } = ofPeer;
+      if (this.#store.lacks(ofPeer)) this.#store.findSlot(slot)?.onLongerLog(ofPeer);
       const log = this.#store.log(slot, logId);
       if (log === undefined) continue;
       log.progressOf(peer).onConfirmed(Math.max(0, heldUpTo));

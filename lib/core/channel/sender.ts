@@ -143,7 +143,10 @@ export class Sender {
     if (logsToAskAbout.length > 0) return true;
     const written = copySlot(this.#store, slot, peer, bytesMax - this.#pieces.length, this.#pieces);
     for (const progress of written) lastEntries.push({ progress, s: progress.next - 1 });
-    return slot.logsToSend(peer).length === 0;
+    if (slot.logsToSend(peer).length === 0) return true;
+    // if the rest never arrives, the peer must not take this part for the whole; request 0, because this answers no `ask`
+    peer.queueMessage({ type: 'inventory', request: 0, slots: [], held: this.#store.heldOf([slot.number]) });
+    return false;
   }
 
   /** Lets the peer answer the publish, which two nodes hold once the peer has the entry. Call it after sending the push. */

@@ -1,6 +1,7 @@
 /** What this node holds of one slot: logs and channels. `ChannelStore.slot` creates this object with the first of them. */
 import type { LogId, Slot } from '../../wire/ids.js';
 import { isNewerLog } from '../../wire/log-name.js';
+import type { HeldLog } from '../../wire/replication.js';
 import type { Channel } from './channel.js';
 import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
 
@@ -13,6 +14,8 @@ export class SlotState implements ParentSlot {
   readonly #logs: SlotLog[] = [];
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
+  /** A log of which a peer held more than this node. */
+  #longerLog: HeldLog | null = null;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
     this.number = number;
@@ -70,6 +73,16 @@ export class SlotState implements ParentSlot {
     return withEntries.filter(({ next, log }) => next <= log.end);
   }
 
+  /** A peer has listed entries that have not arrived here. */
+  get isIncomplete(): boolean {
+    const longer = this.#longerLog;
+    return longer !== null && longer.heldUpTo > (this.findLog(longer.logId)?.end ?? 0);
+  }
+
+  onLongerLog(held: HeldLog): void {
+    this.#longerLog = held;
+  }
+
   addLog(log: SlotLog): void {
     this.#logs.push(log);
     if (log.isOwn) {
@@ -81,6 +94,7 @@ export class SlotState implements ParentSlot {
   removeLog(log: SlotLog): void {
     this.#logs.splice(this.#logs.indexOf(log), 1);
     if (log === this.#own) this.#own = null;
+    if (log.id === this.#longerLog?.logId) this.#longerLog = null;
     for (const channel of this.#channels) channel.removePart(log);
   }
 

@@ -104,6 +104,11 @@ export class ChannelStore {
     return this.#forgotten.get(`${slot} ${log}`);
   }
 
+  /** Whether a peer that holds this much of a log has entries that this node has never had. */
+  lacks({ slot, logId, heldUpTo }: HeldLog): boolean {
+    return heldUpTo > (this.log(slot, logId)?.end ?? this.forgottenEnd(slot, logId) ?? 0);
+  }
+
   get sizes() {
     const { channelCount: channels, bytes } = this;
     return { channels, entries: this.#count, producers: this.deduplicator.producers, removed: this.#removed, bytes };

@@ -171,7 +171,7 @@ export class Takeover {
     if (request === 0) return;
     const until = now + this.#store.options.extraCopyMs;
     for (const log of held) {
-      if (!this.#copies.owns(log.slot) || !this.#lacks(log)) continue;
+      if (!this.#copies.owns(log.slot) || !this.#store.lacks(log)) continue;
       this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
     }
     this.#unanswered.get(request)?.waitingFor.delete(peer);
@@ -184,7 +184,7 @@ export class Takeover {
     for (const { slots, waitingFor } of this.#unanswered.values()) {
       if (slots.has(slot) && [...waitingFor].some((peer) => peer.isLive && peer.isUp)) return true;
     }
-    return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#lacks(log)) ?? false;
+    return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#store.lacks(log)) ?? false;
   }
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
@@ -193,10 +193,6 @@ export class Takeover {
     for (const [slot, logs] of this.#awaited) {
       if (now >= logs.at(-1)!.until || !this.awaitsEntries(slot)) this.#awaited.delete(slot);
     }
-  }
-
-  #lacks({ slot, logId, heldUpTo }: HeldLog): boolean {
-    return heldUpTo > (this.#store.log(slot, logId)?.end ?? this.#store.forgottenEnd(slot, logId) ?? 0);
   }
 
   /** Asks the peer again, because its answer may have been lost with its old link. */

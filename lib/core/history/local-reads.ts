@@ -152,7 +152,9 @@ export class LocalReads {
   }
 
   #mayHaveLostHistory(slot: Slot): boolean {
-    return this.#copies.hasLostHolders(slot, this.#store.findSlot(slot)?.logs ?? []);
+    const state = this.#store.findSlot(slot);
+    // a copy that was cut short is no substitute for the holders
+    return this.#copies.hasLostHolders(slot, state === undefined || state.isIncomplete ? [] : state.logs);
   }
 
   /** Whether a full node may have removed the channel's beginning. */
