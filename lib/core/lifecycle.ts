@@ -67,6 +67,7 @@ export class Lifecycle {
   #adoptionDeadline = 0;
   #drainBeganAt = 0;
   #drainDeadline = 0;
+  #hasWarnedOfWaiting = false;
   #leftAt = 0;
   #wakeAt = Number.POSITIVE_INFINITY;
 
@@ -154,12 +155,21 @@ export class Lifecycle {
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
     const unconfirmed = this.#handover.offerUnconfirmed(now);
-    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || this.#mayBeCutOff());
+    const mayBeCutOff = this.#mayBeCutOff();
+    const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || mayBeCutOff);
+    if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
+  }
+
+  #warnOfWaiting({ entriesLeft }: Unconfirmed, now: number): void {
+    if (this.#hasWarnedOfWaiting) return;
+    this.#hasWarnedOfWaiting = true;
+    const seconds = Math.max(0, Math.ceil((this.#drainDeadline - now) / 1_000));
+    this.#ports.warn(`no other node answers; this node waits up to ${seconds} s to hand over ${entriesLeft} messages`);
   }
 
   #leave(now: number): void {

@@ -44,6 +44,27 @@ test('a node that runs out of time says how many messages it has not handed over
   t.regex(setup.leaver.warnings.join(), new RegExp(`up to ${entriesLeft} messages .* raise --drain-timeout`));
 });
 
+for (const bytes of [20_000, 60_000]) {
+  test(`a channel with messages of ${bytes} bytes that was handed over only in part has a gap`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(2, { slots: 256, channels: { copies: 1, acks: 1 } });
+    const [leaver, successor] = cluster.nodes as [TestNode, TestNode];
+    const channel = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => leaver.core.homeOf(name).self)!;
+    for (let i = 0; i < 15; i++) cluster.publish(leaver, channel, 'x'.repeat(bytes));
+    cluster.run(20_000);
+    leaver.core.drain(cluster.now);
+    while (successor.core.channels.store.sizes.entries === 0 && leaver.core.state !== 'left') cluster.run(1);
+    cluster.kill(leaver);
+    cluster.run(10_000);
+    t.true(successor.core.channels.store.sizes.entries < 15);
+    const answers: unknown[] = [];
+    for (const place of ['', 'start'])
+      successor.core.history(channel, place, 100, (answer) => answers.push(answer), cluster.now);
+    cluster.run(100);
+    t.like(answers, Array(2).fill({ value: { gap: true, gapReason: 'lost' } }));
+  });
+}
+
 test('a node whose successor dies does not count its messages as handed over', (t) => {
   const { cluster, leaver, successor } = filledCluster(2);
   const { entries } = leaver.core.channels.store.sizes;
@@ -65,7 +86,7 @@ test('a node that is cut off from its only successor waits for it, and then hand
   cluster.heal();
   cluster.runUntil(() => leaver.core.state === 'left', 20_000);
   t.is(successor.core.channels.store.sizes.entries, MESSAGES);
-  t.deepEqual(leaver.warnings, []);
+  t.regex(leaver.warnings.join(), /^no other node answers; this node waits up to \d+ s to hand over \d+ messages$/);
 });
 
 test('a node whose successor falls silent does not blame its timeout', (t) => {
