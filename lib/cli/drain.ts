@@ -33,7 +33,8 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     return EXIT.done;
   }
   const nodeBefore = findNode(clusterBefore, id);
-  if (!options.json) note(`${url} is draining: it hands over ${nodeBefore?.slots ?? 0} slots and moves its clients`);
+  if (!options.json)
+    note(`${url} is draining: it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`);
   let reportedSlots = -1;
   for (;;) {
     await pause(STATE_POLL_INTERVAL_MS);

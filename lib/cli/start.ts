@@ -190,6 +190,7 @@ class StartReporter {
     this.#lastProgressAt = performance.now();
     const { phase, slotsLeft, sessionsLeft, entriesLeft } = progress;
     if (this.#json) printJson({ event: 'drain', phase, slotsLeft, sessionsLeft, entriesLeft });
+    else if (phase === 'left') note('  this node has left');
     else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
 }

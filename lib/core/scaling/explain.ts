@@ -20,6 +20,7 @@ const NAMES: Readonly<Record<Resource, string>> = {
 
 /** `nodesMin`: fewer nodes are never called enough. */
 export function explain(finding: Finding, nodesMin = 1): string {
+  if (finding.live === 0) return 'all nodes have failed or are leaving';
   return `${summary(finding, nodesMin)}: ${fullestText(finding.uses)}`;
 }
 
