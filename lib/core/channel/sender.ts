@@ -144,7 +144,7 @@ export class Sender {
     const written = copySlot(this.#store, slot, peer, bytesMax - this.#pieces.length, this.#pieces);
     for (const progress of written) lastEntries.push({ progress, s: progress.next - 1 });
     if (slot.logsToSend(peer).length === 0) return true;
-    // if the rest never arrives, the peer must not take this part for the whole; request 0, because this answers no `ask`
+    // tells the peer that its copy is incomplete, in case the rest never arrives; request 0, because this answers no `ask`
     peer.queueMessage({ type: 'inventory', request: 0, slots: [], held: this.#store.heldOf([slot.number]) });
     return false;
   }

@@ -14,7 +14,6 @@ export class SlotState implements ParentSlot {
   readonly #logs: SlotLog[] = [];
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
-  /** A log of which a peer held more than this node. */
   #longerLog: HeldLog | null = null;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
@@ -73,10 +72,9 @@ export class SlotState implements ParentSlot {
     return withEntries.filter(({ next, log }) => next <= log.end);
   }
 
-  /** A peer has listed entries that have not arrived here. */
-  get isIncomplete(): boolean {
-    const longer = this.#longerLog;
-    return longer !== null && longer.heldUpTo > (this.findLog(longer.logId)?.end ?? 0);
+  /** The last log of which a peer has listed more than this node held at the time. */
+  get longerLog(): HeldLog | null {
+    return this.#longerLog;
   }
 
   onLongerLog(held: HeldLog): void {

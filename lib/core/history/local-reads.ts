@@ -152,9 +152,10 @@ export class LocalReads {
   }
 
   #mayHaveLostHistory(slot: Slot): boolean {
-    const state = this.#store.findSlot(slot);
-    // a copy that was cut short is no substitute for the holders
-    return this.#copies.hasLostHolders(slot, state === undefined || state.isIncomplete ? [] : state.logs);
+    const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
+    // an incomplete copy does not show that the history has survived, so its logs are not counted
+    const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
+    return this.#copies.hasLostHolders(slot, isIncomplete ? [] : logs);
   }
 
   /** Whether a full node may have removed the channel's beginning. */
