@@ -1,11 +1,10 @@
 /**
  * Writes and reads the frames (peer-frame.ts) that carry nearly all publishes: those with a few flat messages, whose fields are
- * unsigned 32-bit numbers, bytes and empty lists. For these, msgpackr would take a twelfth of the time that nodes spend on a single message.
- * Both functions return null for any other frame, and otherwise give the same result as msgpackr.
+ * unsigned 32-bit numbers, bytes and empty lists. For these, msgpackr would take a twelfth of the time that nodes spend on a
+ * single message. Both functions return null for any other frame, and otherwise give the same result as msgpackr.
  */
 import { bufferOver } from './bytes.js';
-
-type Message = readonly unknown[];
+import type { EncodedMessage } from './routing.js';
 
 /** First bytes of values in MessagePack. The formats for 16 and 32 bits follow those for 8. */
 const SHORT_LIST = 0x90;
@@ -23,7 +22,7 @@ export interface FrameHead {
   readonly bytes: Uint8Array;
 }
 
-export function writeFlatFrame(head: FrameHead, messages: readonly Message[]): Buffer | null {
+export function writeFlatFrame(head: FrameHead, messages: readonly EncodedMessage[]): Buffer | null {
   const length = messages.reduce((sum, message) => sum + lengthOf(message), 1 + head.bytes.length);
   if (Number.isNaN(length) || 2 + messages.length > SHORT_LIST_MAX) return null;
   const frame = Buffer.allocUnsafe(length);
@@ -38,7 +37,7 @@ export function writeFlatFrame(head: FrameHead, messages: readonly Message[]): B
 }
 
 /** NaN if the message is not flat. */
-function lengthOf(message: Message): number {
+function lengthOf(message: EncodedMessage): number {
   let length = message.length <= SHORT_LIST_MAX ? 1 + message.length : Number.NaN;
   for (const field of message) {
     if (typeof field === 'number' && field >>> 0 === field) length += field < UINT_8_MIN ? 0 : widthOf(field);
