@@ -53,10 +53,11 @@ for (const bytes of [20_000, 60_000]) {
     for (let i = 0; i < 15; i++) cluster.publish(leaver, channel, 'x'.repeat(bytes));
     cluster.run(20_000);
     leaver.core.drain(cluster.now);
-    while (successor.core.channels.store.sizes.entries === 0 && leaver.core.state !== 'left') cluster.run(1);
+    const { store } = successor.core.channels;
+    for (let ms = 0; ms < DRAIN_TIMEOUT_MS && store.sizes.entries === 0; ms++) cluster.run(1);
     cluster.kill(leaver);
     cluster.run(10_000);
-    t.true(successor.core.channels.store.sizes.entries < 15);
+    t.true(store.sizes.entries > 0 && store.sizes.entries < 15);
     const answers: unknown[] = [];
     for (const place of ['', 'start'])
       successor.core.history(channel, place, 100, (answer) => answers.push(answer), cluster.now);

@@ -58,7 +58,7 @@ for (const isServer of [true, false]) {
         isServer ? mostly('zeros', 'other', 'none') : mostly('none', 'none', 'zeros'),
       )
       .map((parts) => frameOf(...parts));
-    // a frame is cut after so many bytes, or joined to the next one
+    // with each frame comes the offset at which a new chunk starts, or null if the current chunk continues
     const frames = fc.array(fc.tuple(frame, fc.oneof(fc.constant(null), fc.constant(0), fc.nat(30))), {
       minLength: 2,
       maxLength: 8,
