@@ -146,7 +146,7 @@ export class Receiver {
   #recordSender(peer: Peer | null, log: SlotLog, s: number, now: number): void {
     if (peer === null) return;
     log.progressOf(peer).onConfirmed(s);
-    if (this.#copies.role(log.slot.number) !== ROLE.none && log.writer?.node === peer.id) {
+    if (this.#copies.owns(log.slot.number) && log.writer?.node === peer.id) {
       // both nodes consider themselves the owner; until their tables agree, each holds a copy of what the other writes
       this.#twoOwners++;
       this.#copies.addExtraCopy(log.slot, peer, now);
