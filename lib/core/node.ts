@@ -54,6 +54,7 @@ export class Core {
   #tableChanged = false;
   /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
   #served: Slot[] = [];
+  #hasCaughtUp = false;
   #flushRequested = false;
   #isStopped = false;
   /** The last iteration that this node and a peer had in common. */
@@ -77,6 +78,9 @@ export class Core {
         this.#planChanged = true;
       },
       onServed: (slot) => void this.#served.push(slot),
+      onCaughtUp: () => {
+        this.#hasCaughtUp = true;
+      },
       stateChanged: (state) => {
         this.#storeMembers(state);
         ports.onStateChange(state);
@@ -153,6 +157,7 @@ export class Core {
     this.#parts.publishRouter.tick(now);
     this.#parts.feeds.tick(now);
     this.#parts.peerReaders.tick(now);
+    this.#parts.earlyInterests.tick(now);
     this.#parts.remoteReads.tick(now);
     this.#parts.queries.tick(now);
     this.#parts.presence.tick(now);
@@ -384,6 +389,7 @@ export class Core {
       this.channels.nextWakeAt(),
       this.#parts.publishRouter.nextWakeAt(now),
       this.#parts.feeds.nextWakeAt(now),
+      this.#parts.earlyInterests.nextWakeAt(),
       this.#parts.remoteReads.nextWakeAt(),
       this.#parts.queries.nextWakeAt(),
       this.#parts.presence.nextWakeAt(),
@@ -446,16 +452,16 @@ export class Core {
   }
 
   get #ownershipChanged(): boolean {
-    return this.#tableChanged || this.#served.length > 0;
+    return this.#tableChanged || this.#served.length > 0 || this.#hasCaughtUp;
   }
 
   #onOwnershipChange(now: number): void {
     const [tableChanged, served] = [this.#tableChanged, this.#served];
-    [this.#tableChanged, this.#served] = [false, []];
+    [this.#tableChanged, this.#served, this.#hasCaughtUp] = [false, [], false];
     if (tableChanged) this.#parts.presence.onTable(now);
-    else this.#parts.presence.onServed(served, now);
+    else if (served.length > 0) this.#parts.presence.onServed(served, now);
     this.#parts.feeds.tick(now);
-    this.#parts.earlyInterests.onOwnershipChange();
+    this.#parts.earlyInterests.recheck();
   }
 
   #requestFlush(): void {

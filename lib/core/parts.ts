@@ -74,6 +74,8 @@ export interface CoreCallbacks {
   planChanged(): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
+  /** Channels that this node has taken over may have become readable. */
+  onCaughtUp(): void;
   stateChanged(state: NodeState): void;
   /** Another node uses the same table as this node, and that table includes this node. */
   isTableShared(): boolean;
@@ -258,6 +260,7 @@ export class Parts {
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
         received: (channel, now) => this.feeds.onReceived(channel, now),
         onServed: (slot) => this.#core.onServed(slot),
+        onCaughtUp: () => this.#core.onCaughtUp(),
         log: (topic, text) => ports.log(topic, text),
         warn: (text) => ports.warn?.(text),
       },
@@ -288,6 +291,8 @@ export class Parts {
     return new EarlyInterests({
       ...feedPorts,
       isTakingOver: (slot) => this.channels.owns(slot) && !this.channels.serves(slot),
+      isOwnerNowOrNext: (slot) =>
+        this.channels.owns(slot) || this.placement.nextTable?.ownerOf(slot) === feedPorts.self,
       handle: (from, interest, now) => {
         this.peerReaders.onInterest(from, interest, now);
         this.presence.onInterest(from, interest.channel, now);

@@ -71,9 +71,13 @@ export class TestCluster {
   now = 1_000;
   readonly nodes: TestNode[] = [];
   readonly delayMs = 1;
+  /** Each frame takes up to this much longer, at random. */
+  jitterMs = 0;
   readonly #random: SeededRandom;
   readonly #links = new Set<string>();
   readonly #cut = new Set<string>();
+  /** When the last frame arrives, by sender and receiver. */
+  readonly #arrivals = new Map<string, number>();
   /** Frames to peers without a link are lost, and the core is not told, as if the driver waited before it dialled again. */
   dropsFramesSilently = false;
   /** Why nodes closed links to peers that sent something invalid. If undefined, the test fails instead. */
@@ -265,8 +269,19 @@ export class TestCluster {
     }
   }
 
+  #nextArrival(direction: string): number {
+    const jitterMs = this.jitterMs === 0 ? 0 : this.#random.next() * this.jitterMs;
+    const at = Math.max(this.now + this.delayMs + jitterMs, this.#arrivals.get(direction) ?? 0);
+    this.#arrivals.set(direction, at);
+    return at;
+  }
+
   #after(ms: number, run: () => void): void {
-    const event = { at: this.now + ms, run };
+    this.#at(this.now + ms, run);
+  }
+
+  #at(at: number, run: () => void): void {
+    const event = { at, run };
     const i = this.#events.findIndex((e) => e.at > event.at);
     if (i < 0) this.#events.push(event);
     else this.#events.splice(i, 0, event);
@@ -306,7 +321,7 @@ export class TestCluster {
           return;
         }
         const copy = bytes.slice();
-        this.#after(this.delayMs, () => {
+        this.#at(this.#nextArrival(`${index}>${other.index}`), () => {
           if (other.alive && this.#links.has(link)) other.core.onFrame(self().core.id, copy, this.now);
         });
       },

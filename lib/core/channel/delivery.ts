@@ -128,8 +128,11 @@ export class Delivery {
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
     for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
-    // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
-    if (this.#behind.size > 0) this.#behind = new Set();
+    if (this.#behind.size > 0) {
+      // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
+      this.#behind = new Set();
+      this.#ports.onCaughtUp?.();
+    }
     this.#flushOutgoing(now);
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
     const publishes = this.#toAnswer;

@@ -1,6 +1,6 @@
 /**
- * Requests for streams that arrive while this node is still taking their slot over. They wait here until it serves the slot, because
- * a node that is refused asks again only after a pause, and its readers would wait that much longer.
+ * Requests for streams that arrive before this node has taken their channel over. They wait here until it has, because a node that
+ * is refused asks again only after a pause, and its readers would wait that much longer.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/routing.js';
@@ -10,25 +10,40 @@ export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
 /** Further ones are refused. */
 const WAITING_MAX = 100_000;
-/** Costs (../slices.ts) of finding that a slot still waits, and of starting a stream. */
-const SLOT_COST = 0.2;
+/**
+ * A takeover ends in time by itself. But the next table may not come true, and entries may never arrive, so a request waits only
+ * one to two times this long for these.
+ */
+const WAIT_MS = 100;
+/** Costs (../slices.ts) of finding that a slot or a request still waits, and of starting a stream. */
+const WAITING_COST = 0.2;
 const STREAM_COST = 15;
 
 export interface EarlyInterestsPorts {
   readonly slices: Pick<Slices, 'job' | 'now'>;
   slotOf(channel: string): Slot;
   isTakingOver(slot: Slot): boolean;
+  /** This node owns the slot, or will when a node has finished joining or leaving. */
+  isOwnerNowOrNext(slot: Slot): boolean;
+  isReadable(channel: string): boolean;
   hurry(slot: Slot, now: number): void;
   /** Starts the stream, or refuses it. */
   handle(from: NodeId, interest: Interest, now: number): void;
 }
 
+interface Waiting {
+  readonly from: NodeId;
+  readonly interest: Interest;
+  readonly since: number;
+}
+
 export class EarlyInterests {
   readonly #ports: EarlyInterestsPorts;
   /** By slot, then by `keyOf`. */
-  readonly #waiting = new Map<Slot, Map<string, { readonly from: NodeId; readonly interest: Interest }>>();
+  readonly #waiting = new Map<Slot, Map<string, Waiting>>();
   #size = 0;
   #hasChanged = false;
+  #recheckAt = 0;
   readonly #release: (budget: number) => void;
 
   constructor(ports: EarlyInterestsPorts) {
@@ -39,9 +54,9 @@ export class EarlyInterests {
   onInterest(from: NodeId, interest: Interest, now: number): void {
     this.onDrop(from, interest.channel);
     const slot = this.#ports.slotOf(interest.channel);
-    if (!this.#ports.isTakingOver(slot) || this.#size >= WAITING_MAX) return this.#ports.handle(from, interest, now);
+    if (!this.#isEarly(slot, interest, 0) || this.#size >= WAITING_MAX) return this.#ports.handle(from, interest, now);
     const ofSlot = this.#waiting.get(slot) ?? new Map();
-    this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest }));
+    this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
     this.#ports.hurry(slot, now);
   }
@@ -57,8 +72,18 @@ export class EarlyInterests {
     }
   }
 
-  /** Call it when this node has begun to serve slots, or has lost some. */
-  onOwnershipChange(): void {
+  nextWakeAt(): number {
+    return this.#size > 0 ? this.#recheckAt : Number.POSITIVE_INFINITY;
+  }
+
+  tick(now: number): void {
+    if (now < this.#recheckAt) return;
+    this.#recheckAt = now + WAIT_MS;
+    this.recheck();
+  }
+
+  /** Call it when this node has lost slots, or has got further with taking some over. */
+  recheck(): void {
     this.#hasChanged = true;
     if (this.#waiting.size > 0) this.#release(0);
   }
@@ -67,16 +92,29 @@ export class EarlyInterests {
     while (this.#hasChanged) {
       this.#hasChanged = false;
       for (const [slot, ofSlot] of this.#waiting) {
-        for (const { from, interest } of ofSlot.values()) {
+        for (const waiting of ofSlot.values()) {
           if (this.#ports.isTakingOver(slot)) break;
-          this.onDrop(from, interest.channel);
-          this.#ports.handle(from, interest, this.#ports.slices.now);
-          yield STREAM_COST;
+          yield this.#releaseIfDue(slot, waiting, this.#ports.slices.now);
         }
         if (ofSlot.size === 0) this.#waiting.delete(slot);
-        yield SLOT_COST;
+        // a request may have come before the table that gave this node the slot
+        else this.#ports.hurry(slot, this.#ports.slices.now);
+        yield WAITING_COST;
       }
     }
+  }
+
+  /** Returns the cost. */
+  #releaseIfDue(slot: Slot, { from, interest, since }: Waiting, now: number): number {
+    if (this.#isEarly(slot, interest, now - since)) return WAITING_COST;
+    this.onDrop(from, interest.channel);
+    this.#ports.handle(from, interest, now);
+    return STREAM_COST;
+  }
+
+  #isEarly(slot: Slot, { channel }: Interest, waitedMs: number): boolean {
+    if (this.#ports.isTakingOver(slot)) return true;
+    return waitedMs < WAIT_MS && this.#ports.isOwnerNowOrNext(slot) && !this.#ports.isReadable(channel);
   }
 }
 

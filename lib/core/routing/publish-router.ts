@@ -29,7 +29,10 @@ import {
 export const ROUTING_LIMITS = {
   /** A publish without an answer fails with `timeout` this long after its arrival. The publisher may then send it again. */
   deadlineMs: 10_000,
-  /** Wait before the next attempt. If the table changes, the next attempt follows at once. */
+  /**
+   * Wait before the next attempt. If the table changes, the next attempt follows at once. Other nodes adopt a table a moment
+   * earlier or later, so the wait is never longer than the table is old.
+   */
   retryMs: 40,
   /** At most this many nodes forward a publish: the one that received it, and one that has a link to the owner. */
   hopsMax: 2,
@@ -202,6 +205,7 @@ export class PublishRouter {
   #waiting: RoutedPublish[] = [];
   /** When to send the waiting publishes. Infinity if there are none; −1 if `tick` has yet to set the time. */
   #retryAt = Number.POSITIVE_INFINITY;
+  #tableAt = Number.NEGATIVE_INFINITY;
   /** By channel, the number of publishes that later ones have to wait for. */
   readonly #blocked = new Map<string, number>();
   /** The node that last answered a publish as the owner of the slot, over its current link. */
@@ -290,6 +294,7 @@ export class PublishRouter {
 
   /** The table changed, so waiting publishes are sent now. */
   onTable(now: number): void {
+    this.#tableAt = now;
     if (this.#waiting.length > 0) this.#retryAt = now;
     for (const [slot, owner] of this.#confirmedOwners)
       if (this.#ports.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
@@ -310,7 +315,7 @@ export class PublishRouter {
     const owner = this.#ports.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
     this.#block(publish.channel, -1);
-    if (isByOwner && this.#waiting.length > 0) this.#retryAt = 0;
+    if (isByOwner || owner !== publish.owner) this.#retryAt = 0;
   }
 
   /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
@@ -351,7 +356,7 @@ export class PublishRouter {
   }
 
   nextWakeAt(now: number): number {
-    if (this.#waiting.length > 0) return this.#retryAt < 0 ? now + ROUTING_LIMITS.retryMs : this.#retryAt;
+    if (this.#waiting.length > 0) return Math.max(now, this.#retryAt);
     const { first } = this.#forwarded;
     return first === undefined ? Number.POSITIVE_INFINITY : Math.min(first.deadlineAt, this.#retriedDueAt);
   }
@@ -364,8 +369,8 @@ export class PublishRouter {
       publish.finish(TIMED_OUT);
     }
     if (now >= this.#retriedDueAt) this.#expireRetried(now);
-    if (this.#waiting.length === 0) return;
-    if (this.#retryAt < 0) this.#retryAt = now + ROUTING_LIMITS.retryMs;
+    if (this.#waiting.length === 0) this.#retryAt = Number.POSITIVE_INFINITY;
+    if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableAt);
     if (now < this.#retryAt) return;
     // a refused publish may be older than those that have waited for its answer
     const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt);
