@@ -6,6 +6,7 @@ import { TestCluster } from './cluster.js';
 const LINK = { delayMs: 0.2, jitterMs: 1.8 };
 /** The shortest pause before a refused request is repeated is longer than this many of the slowest trips. */
 const TRIPS_MAX = 10;
+const ALLOWED_MS = TRIPS_MAX * (LINK.delayMs + LINK.jitterMs);
 const USERS = 300;
 const SEEDS = [1, 2, 3, 4];
 
@@ -51,8 +52,20 @@ for (const channels of [
   test(`with copies ${channels.copies}, a join or a drain delays no message by more than ${TRIPS_MAX} trips`, (t) => {
     for (const seed of SEEDS) {
       const worst = worstDelaysMs(seed, channels);
-      const allowedMs = TRIPS_MAX * (LINK.delayMs + LINK.jitterMs);
-      t.true(Math.max(worst.join, worst.leave) <= allowedMs, `seed ${seed}: ${JSON.stringify(worst)}`);
+      t.true(Math.max(worst.join, worst.leave) <= ALLOWED_MS, `seed ${seed}: ${JSON.stringify(worst)}`);
     }
   });
 }
+
+test(`the history of slots that have just moved is read within ${TRIPS_MAX} trips`, (t) => {
+  const cluster = Object.assign(new TestCluster(), LINK);
+  cluster.startAll(2, { slots: 16_384 });
+  cluster.run(2_000);
+  const { core } = cluster.start({ seeds: [0], slots: 16_384 });
+  cluster.runUntil(() => core.placement.listsAsLive(core.id), 5_000);
+  const answers: boolean[] = [];
+  for (let i = 0; i < 60; i++)
+    cluster.nodes[i % 3]!.core.history(`c${i}`, '', 1, ({ ok }) => void answers.push(ok), cluster.now);
+  cluster.run(ALLOWED_MS);
+  t.deepEqual(answers, Array(60).fill(true));
+});

@@ -18,6 +18,7 @@ export const QUERY_TIMES = {
   deliveryWaitMs: 500,
   /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
   searchWaitMs: 1_500,
+  /** The pause before a read is tried again doubles up to this, because a new owner is usually ready after a round trip. */
   retryMs: 50,
 } as const;
 
@@ -59,6 +60,7 @@ interface HistoryQuery extends Required<QueryOptions> {
   readonly deadlineAt: number;
   /** Infinity while a read is in flight. */
   retryAt: number;
+  pauseMs: number;
 }
 
 /** A read that waits until subscribers have the messages published before it. */
@@ -110,6 +112,7 @@ export class HistoryQueries {
       searchingSince: null,
       deadlineAt: now + QUERY_TIMES.timeoutMs,
       retryAt: 0,
+      pauseMs: 1,
     };
     this.#queries.add(query);
     this.#readNext(query, now);
@@ -205,10 +208,7 @@ export class HistoryQueries {
     this.#ports.hurry(slot, now);
     const owner = this.#ports.ownerOf(slot);
     // no owner, or this node is still taking over the slot
-    if (owner === undefined || owner === this.#ports.self) {
-      query.retryAt = now + QUERY_TIMES.retryMs;
-      return;
-    }
+    if (owner === undefined || owner === this.#ports.self) return retryLater(query, now);
     query.retryAt = Number.POSITIVE_INFINITY;
     const onEnd = (result: ReadResult | null, endedAt: number): void => {
       if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
@@ -250,7 +250,7 @@ export class HistoryQueries {
   /** Adds the result of one read, or null if the owner could not give one. Returns true if the next read can follow at once. */
   #addResult(query: HistoryQuery, read: ReadResult | null, now: number): boolean {
     if (read === null || this.#waitsForSearch(query, read, now)) {
-      query.retryAt = now + QUERY_TIMES.retryMs;
+      retryLater(query, now);
       return false;
     }
     const { entries } = query;
@@ -305,6 +305,11 @@ export class HistoryQueries {
     const oldest = result?.entries[0];
     return result && { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
   }
+}
+
+function retryLater(query: HistoryQuery, now: number): void {
+  query.pauseMs = Math.min(2 * query.pauseMs, QUERY_TIMES.retryMs);
+  query.retryAt = now + query.pauseMs;
 }
 
 function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): Pick<Read, 'after' | 'limit' | 'isEdited'> {
