@@ -18,6 +18,8 @@ const WAIT_MS = 100;
 /** Costs (../slices.ts) of finding that a slot or a request still waits, and of starting a stream. */
 const WAITING_COST = 0.2;
 const STREAM_COST = 15;
+/** These start in the turn in which their channel becomes readable. The others follow in slices. */
+const STREAMS_AT_ONCE = 8;
 
 export interface EarlyInterestsPorts {
   readonly slices: Pick<Slices, 'job' | 'now'>;
@@ -85,7 +87,7 @@ export class EarlyInterests {
   /** Call it when this node has lost slots, or has got further with taking some over. */
   recheck(): void {
     this.#hasChanged = true;
-    if (this.#waiting.size > 0) this.#release(0);
+    if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * STREAM_COST);
   }
 
   *#releaseAll(): Generator<number, void> {
