@@ -2,10 +2,12 @@
  * The entries of one channel that this node holds. They come from all logs of the slot and are sorted by stamp, then
  * by log, so every node has the same order. History, retention and paging follow this order.
  */
+
 import type { GapReason } from '../../wire/client.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { LogId } from '../../wire/ids.js';
 import { othersIn, type Position, shortened } from '../../wire/position.js';
+import { appended } from '../memory/appended.js';
 import type { IdIndex } from '../memory/id-index.js';
 import type { Segments } from '../memory/segments.js';
 import { ChannelPart } from './channel-part.js';
@@ -207,9 +209,7 @@ export class Channel {
     let part = this.findPart(log);
     if (part === undefined) {
       part = new ChannelPart(log);
-      // `[part]` takes a third of the memory that an empty list takes after its first push
-      if (this.#parts.length === 0) this.#parts = [part];
-      else this.#parts.push(part);
+      this.#parts = appended(this.#parts, part);
       this.#othersInHeadLog = null;
     }
     return part;

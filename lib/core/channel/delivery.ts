@@ -4,6 +4,7 @@
  * delivered as soon as it is committed. A publisher gets its answer only after its message was delivered (R2).
  */
 
+import { appended } from '../memory/appended.js';
 import { Deque } from '../memory/deque.js';
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
@@ -247,9 +248,7 @@ export class Delivery {
       this.#outgoingChannel = channel;
     }
     if (this.#gaps.size > 0) this.#reportGap(channel, now);
-    // `[entry]` takes a third of the memory that an empty list takes after its first push
-    if (this.#outgoing.length === 0) this.#outgoing = [entry];
-    else this.#outgoing.push(entry);
+    this.#outgoing = appended(this.#outgoing, entry);
   }
 
   #flushOutgoing(now: number): void {

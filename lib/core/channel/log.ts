@@ -110,7 +110,8 @@ export class SlotLog {
       this.#recent = this.#recent.slice(RECENT_ENTRIES_MIN);
       this.#recentFrom += RECENT_ENTRIES_MIN;
     }
-    this.#recent.push(address);
+    if (this.#recent.length === 0) this.#recent = [address];
+    else this.#recent.push(address);
     this.#end = s;
     this.#count++;
     if (stamp < this.#firstStamp) this.#firstStamp = stamp;
@@ -155,7 +156,8 @@ export class SlotLog {
   progressOf(peer: Replica): ReplicaProgress {
     for (let i = 0; i < this.#progress.length; i++) if (this.#progress[i]!.peer === peer) return this.#progress[i]!;
     const progress = new ReplicaProgress(this, peer);
-    this.#progress.push(progress);
+    // a push would reserve room for 17 (../memory/appended.ts)
+    this.#progress = this.#progress.concat(progress);
     return progress;
   }
 

@@ -1,7 +1,9 @@
 /** What this node holds of one slot: logs and channels. `ChannelStore.slot` creates this object with the first of them. */
+
 import type { LogId, Slot } from '../../wire/ids.js';
 import { isNewerLog } from '../../wire/log-name.js';
 import type { HeldLog } from '../../wire/replication.js';
+import { appended } from '../memory/appended.js';
 import type { Channel } from './channel.js';
 import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
 
@@ -9,9 +11,9 @@ export class SlotState implements ParentSlot {
   readonly number: Slot;
   readonly #isServed: (slot: Slot) => boolean;
   #lastStamp = 0;
-  readonly #channels: Channel[] = [];
+  #channels: Channel[] = [];
   #lastChannel: Channel | null = null;
-  readonly #logs: SlotLog[] = [];
+  #logs: SlotLog[] = [];
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
   #longerLog: HeldLog | null = null;
@@ -82,7 +84,7 @@ export class SlotState implements ParentSlot {
   }
 
   addLog(log: SlotLog): void {
-    this.#logs.push(log);
+    this.#logs = appended(this.#logs, log);
     if (log.isOwn) {
       this.#own = log;
       this.#isOwnOutdated = false;
@@ -97,7 +99,7 @@ export class SlotState implements ParentSlot {
   }
 
   addChannel(channel: Channel): void {
-    this.#channels.push(channel);
+    this.#channels = appended(this.#channels, channel);
   }
 
   removeChannel(channel: Channel): void {

@@ -3,11 +3,13 @@
  * position, and its readers. A feed exists while it has readers, and keeps no history. Most feeds are of users' own channels,
  * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
  */
+
 import { ephemeralEntry, idToDelete } from '../../wire/entry.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { mergePositions, type Position, shortened, withoutLost } from '../../wire/position.js';
+import { appended } from '../memory/appended.js';
 import type { Entry, Gap } from '../types.js';
 import type { FeedReader } from './reader.js';
 
@@ -102,9 +104,7 @@ export class Feed {
 
   addLive(reader: FeedReader): void {
     this.#removeLagging(reader);
-    // pushing to an empty array would reserve room for 17
-    if (this.#liveReaders.length === 0) this.#liveReaders = [reader];
-    else this.#liveReaders.push(reader);
+    this.#liveReaders = appended(this.#liveReaders, reader);
   }
 
   /** Removes and returns the live readers. */
