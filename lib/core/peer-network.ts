@@ -35,10 +35,8 @@ export class PeerNetwork {
   readonly #clock: ClusterClock;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #linked = new Set<NodeId>();
-  /** Peers whose link broke, and that have sent nothing since. */
-  readonly #unreachable = new Set<NodeId>();
-  /** Those of them whose address refused the last connection. */
-  readonly #refusing = new Set<NodeId>();
+  /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
+  readonly #unreachable = new Map<NodeId, LinkDownReason>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
   /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
@@ -56,8 +54,8 @@ export class PeerNetwork {
     return this.#linked;
   }
 
-  get unreachable(): ReadonlySet<NodeId> {
-    return this.#unreachable;
+  get unreachable(): Iterable<NodeId> {
+    return this.#unreachable.keys();
   }
 
   /** Whether a linked node, or a member that may link again, speaks a version of the protocol without keys and edits. */
@@ -71,21 +69,16 @@ export class PeerNetwork {
     else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
     this.#unreachable.delete(peer);
-    this.#refusing.delete(peer);
     this.#sendTime(peer, now);
   }
 
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
     this.#linked.delete(peer);
-    this.#refusing.delete(peer);
     this.#outboxes.delete(peer);
     if (this.#ports.urlOf(peer) === undefined) {
       this.#connections.delete(peer);
       this.#oldPeers.delete(peer);
-    } else if (why !== 'idle') {
-      this.#unreachable.add(peer);
-      if (why === 'refused') this.#refusing.add(peer);
-    }
+    } else if (why !== 'idle') this.#unreachable.set(peer, why);
   }
 
   /** Clocks are compared immediately, so that a node with a wrong date does not store messages with that date. */
@@ -116,7 +109,6 @@ export class PeerNetwork {
     this.#connections.delete(peer);
     if (!this.#linked.has(peer)) this.#oldPeers.delete(peer);
     this.#clock.forget(peer);
-    this.#refusing.delete(peer);
     this.#unreachable.delete(peer);
   }
 
@@ -130,7 +122,7 @@ export class PeerNetwork {
   }
 
   isRefusing(peer: NodeId): boolean {
-    return this.#refusing.has(peer);
+    return this.#unreachable.get(peer) === 'refused';
   }
 
   /** The owner itself, or another peer if the link with the owner is broken. */
