@@ -35,7 +35,8 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   const nodeBefore = findNode(clusterBefore, id);
   if (!options.json)
     note(`${url} is draining: it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`);
-  let reportedSlots = -1;
+  // the node owns all its slots until it has left, so only its clients show the progress
+  let reportedClients = 0;
   for (;;) {
     await pause(STATE_POLL_INTERVAL_MS);
     const node = findNode(await getClusterIfUp(options), id);
@@ -49,9 +50,9 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
       break;
     if (node.state === 'failed') throw new CommandError('node-failed', `${node.url} ended before it had left`);
     // -1 connections means that their number is not known yet
-    if (node.slots !== reportedSlots && !options.json)
-      note(`  ${countOf(node.slots, 'slot')} and ${countOf(Math.max(0, node.connections), 'client')} remain`);
-    reportedSlots = node.slots;
+    const clients = Math.max(0, node.connections);
+    if (clients !== reportedClients && !options.json) note(`  ${countOf(clients, 'client')} left to move`);
+    reportedClients = clients;
   }
   await freed;
   if (options.json) printJson({ event: 'left', id, url });
