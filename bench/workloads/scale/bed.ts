@@ -7,7 +7,6 @@ import { LoopbackNetwork, loopbackPlace, type Place } from '../../torture/harnes
 import type { TortureNode } from '../../torture/harness/node-process.js';
 import type { SteadyLoad } from './steady-load.js';
 
-/** For this long before the work, the steady load runs alone. */
 const QUIET_MS = 1_500;
 const PROBE_TIMEOUT_MS = 60_000;
 
@@ -69,8 +68,8 @@ export class ScaleBed {
     return JSON.parse(text) as T;
   }
 
-  /** Measures `work`, which resolves with the number of units that it has done. */
-  async measure(work: () => Promise<number>): Promise<Measurement> {
+  /** Measures `work`, which resolves with the number of units that it has done. The steady load first runs alone for `quietMs`. */
+  async measure(work: () => Promise<number>, quietMs = QUIET_MS): Promise<Measurement> {
     // Linux shares the cores among sessions first, so in this one the load would wait behind the readers of a room
     const module = new URL('steady-load.js', import.meta.url);
     const remote = await this.startRemote<SteadyLoad>(module, this.cluster.urls, ['setsid']);
@@ -80,7 +79,7 @@ export class ScaleBed {
     await pause(QUIET_MS);
     const lap = async () => ({ delaysMs: await load.takeDelaysMs(), ...(await this.#probe()) });
     const start = await lap();
-    await pause(QUIET_MS);
+    await pause(quietMs);
     const quiet = await lap();
     const units = await work();
     const busy = await lap();

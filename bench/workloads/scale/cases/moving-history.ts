@@ -4,6 +4,8 @@ import type { ScaleCase } from '../case.js';
 import { KILOBYTE, publishAll, SHORT_TEXT } from '../history.js';
 
 const MEGABYTES = { unit: 'message', sizeName: 'MB of history', usualSize: 20 };
+/** Long enough for 500 messages of the steady load, so that their p99 is not just the worst of them. */
+const BASELINE_MS = 10_000;
 const CHANNELS = { unit: 'channel', sizeName: 'channels', nodes: 3 };
 
 /** Resolves with the number of messages. */
@@ -42,7 +44,7 @@ export const joining: ScaleCase = {
     const measurement = await bed.measure(async () => {
       await bed.addNode();
       return messages;
-    });
+    }, BASELINE_MS);
     const { p99Ms, quietP99Ms, seconds } = measurement;
     const figures = [
       { name: 'p99 over that before', value: p99Ms / quietP99Ms, unit: '×', goalMax: 2 },
