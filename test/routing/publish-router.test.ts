@@ -387,3 +387,30 @@ test('a publish that an earlier attempt may have stored is sent again if the own
   fresh.answer(B, overloaded);
   t.like(refused.results, [{ code: 'overloaded' }]);
 });
+
+test('a refused publish stays ahead of one that arrived in the same moment', (t) => {
+  const harness = new RouterHarness();
+  for (const id of ['first', 'second']) harness.publish(id);
+  harness.answer(B, MOVED);
+  for (const now of [0, retryMs]) harness.router.tick(now);
+  t.deepEqual(
+    harness.forwarded.map(({ id }) => id),
+    ['first', 'first'],
+  );
+});
+
+test('after its owner has refused a publish, new ones do not overtake those that it is about to refuse', (t) => {
+  const harness = new RouterHarness();
+  const answerTo = (i: number, result: AppendResult) =>
+    harness.router.onAnswers(B, encodeAnswer(harness.forwarded[i]!.req, result, false));
+  harness.publish('a');
+  answerTo(0, OK);
+  for (const id of ['b', 'c']) harness.publish(id, 1);
+  answerTo(1, MOVED);
+  for (const now of [1, 1 + retryMs]) harness.router.tick(now);
+  harness.publish('d', 2 + retryMs);
+  answerTo(2, MOVED);
+  answerTo(3, OK);
+  harness.router.tick(3 + retryMs);
+  t.is(harness.forwarded.map(({ id }) => id).join(' '), 'a b c b c d');
+});

@@ -30,8 +30,8 @@ export const ROUTING_LIMITS = {
   /** A publish without an answer fails with `timeout` this long after its arrival. The publisher may then send it again. */
   deadlineMs: 10_000,
   /**
-   * Wait before the next attempt. If the table changes, the next attempt follows at once. Other nodes adopt a table a moment
-   * earlier or later, so the wait is never longer than the table is old.
+   * Wait before the next attempt. If the table changes, the next attempt follows at once. Other nodes may adopt it a moment
+   * later, so just after a change the wait is shorter: the time since the change, plus 1 ms.
    */
   retryMs: 40,
   /** At most this many nodes forward a publish: the one that received it, and one that has a link to the owner. */
@@ -310,12 +310,13 @@ export class PublishRouter {
 
   /** The publish was answered, or will not be. `isByOwner`: the node that answered owns the slot. */
   onReturned(publish: RoutedPublish, isByOwner: boolean): void {
+    if (!isByOwner) this.#confirmedOwners.delete(publish.slot);
     if (!publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = false;
     const owner = this.#ports.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
     this.#block(publish.channel, -1);
-    if (isByOwner || owner !== publish.owner) this.#retryAt = 0;
+    if (isByOwner ? this.#waiting.length > 0 : owner !== publish.owner) this.#retryAt = 0;
   }
 
   /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
@@ -372,8 +373,8 @@ export class PublishRouter {
     if (this.#waiting.length === 0) this.#retryAt = Number.POSITIVE_INFINITY;
     if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableAt);
     if (now < this.#retryAt) return;
-    // a refused publish may be older than those that have waited for its answer
-    const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt);
+    // a refused publish is older than those that have waited for its answer, even if they arrived in the same moment
+    const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt || b.attempts - a.attempts);
     this.#waiting = [];
     this.#retryAt = Number.POSITIVE_INFINITY;
     const uncertainChannels = new Set<string>();
