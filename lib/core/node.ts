@@ -54,7 +54,8 @@ export class Core {
   #tableChanged = false;
   /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
   #served: Slot[] = [];
-  #hasCaughtUp = false;
+  /** Channels have become readable, which is the last step of taking them over. */
+  #becameReadable = false;
   #flushRequested = false;
   #isStopped = false;
   /** The last iteration that this node and a peer had in common. */
@@ -78,8 +79,8 @@ export class Core {
         this.#planChanged = true;
       },
       onServed: (slot) => void this.#served.push(slot),
-      onCaughtUp: () => {
-        this.#hasCaughtUp = true;
+      onReadable: () => {
+        this.#becameReadable = true;
       },
       stateChanged: (state) => {
         this.#storeMembers(state);
@@ -452,16 +453,16 @@ export class Core {
   }
 
   get #ownershipChanged(): boolean {
-    return this.#tableChanged || this.#served.length > 0 || this.#hasCaughtUp;
+    return this.#tableChanged || this.#served.length > 0 || this.#becameReadable;
   }
 
   #onOwnershipChange(now: number): void {
     const [tableChanged, served] = [this.#tableChanged, this.#served];
-    [this.#tableChanged, this.#served, this.#hasCaughtUp] = [false, [], false];
+    [this.#tableChanged, this.#served, this.#becameReadable] = [false, [], false];
     if (tableChanged) this.#parts.presence.onTable(now);
     else if (served.length > 0) this.#parts.presence.onServed(served, now);
     this.#parts.feeds.tick(now);
-    this.#parts.earlyInterests.recheck();
+    this.#parts.earlyInterests.recheck(now);
   }
 
   #requestFlush(): void {

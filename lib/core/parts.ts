@@ -75,7 +75,7 @@ export interface CoreCallbacks {
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
   /** Channels that this node has taken over may have become readable. */
-  onCaughtUp(): void;
+  onReadable(): void;
   stateChanged(state: NodeState): void;
   /** Another node uses the same table as this node, and that table includes this node. */
   isTableShared(): boolean;
@@ -260,7 +260,7 @@ export class Parts {
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
         received: (channel, now) => this.feeds.onReceived(channel, now),
         onServed: (slot) => this.#core.onServed(slot),
-        onCaughtUp: () => this.#core.onCaughtUp(),
+        onReadable: () => this.#core.onReadable(),
         log: (topic, text) => ports.log(topic, text),
         warn: (text) => ports.warn?.(text),
       },

@@ -129,11 +129,8 @@ export class Delivery {
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
     for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
-    if (this.#behind.size > 0) {
-      // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
-      this.#behind = new Set();
-      this.#ports.onCaughtUp?.();
-    }
+    // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
+    if (this.#behind.size > 0) this.#behind = new Set();
     this.#flushOutgoing(now);
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);
     const publishes = this.#toAnswer;
@@ -206,6 +203,7 @@ export class Delivery {
     }
     channel.setBehind(isBehind);
     if (isBehind) this.#heldUp.set(channel.slot, (this.#heldUp.get(channel.slot) ?? new Set()).add(channel));
+    else this.#ports.onReadable?.();
   }
 
   /**

@@ -33,8 +33,8 @@ export interface ChannelsPorts {
   received?(channel: string, now: number): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
-  /** Entries from other nodes were delivered, so `Channels.isReadable` may have become true for some channels. */
-  onCaughtUp?(): void;
+  /** `Channels.isReadable` may have become true for channels of slots that this node already serves. */
+  onReadable?(): void;
   log(topic: string, text: string): void;
   /** Tells the operator. */
   warn?(text: string): void;

@@ -174,7 +174,7 @@ export class Takeover {
       if (!this.#copies.owns(log.slot) || !this.#store.lacks(log)) continue;
       this.#awaited.set(log.slot, [...(this.#awaited.get(log.slot) ?? []), { ...log, peer, until }]);
     }
-    this.#unanswered.get(request)?.waitingFor.delete(peer);
+    if (this.#unanswered.get(request)?.waitingFor.delete(peer)) this.#ports.onReadable?.();
     const round = this.#rounds.get(request);
     if (round?.waitingFor.delete(peer) && round.waitingFor.size === 0) this.#endRound(round, now);
   }

@@ -10,15 +10,12 @@ export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
 /** Further ones are refused. */
 const WAITING_MAX = 100_000;
-/**
- * A takeover ends in time by itself. But the next table may not come true, and entries may never arrive, so a request waits only
- * one to two times this long for these.
- */
+/** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after one to two times this. */
 const WAIT_MS = 100;
 /** Costs (../slices.ts) of finding that a slot or a request still waits, and of starting a stream. */
 const WAITING_COST = 0.2;
 const STREAM_COST = 15;
-/** These start in the turn in which their channel becomes readable. The others follow in slices. */
+/** Up to this many streams start at once when their channels become readable. The others follow in slices. */
 const STREAMS_AT_ONCE = 8;
 
 export interface EarlyInterestsPorts {
@@ -46,6 +43,7 @@ export class EarlyInterests {
   #size = 0;
   #hasChanged = false;
   #recheckAt = 0;
+  #calledAt = 0;
   readonly #release: (budget: number) => void;
 
   constructor(ports: EarlyInterestsPorts) {
@@ -81,13 +79,18 @@ export class EarlyInterests {
   tick(now: number): void {
     if (now < this.#recheckAt) return;
     this.#recheckAt = now + WAIT_MS;
-    this.recheck();
+    this.recheck(now);
   }
 
   /** Call it when this node has lost slots, or has got further with taking some over. */
-  recheck(): void {
+  recheck(now: number): void {
+    this.#calledAt = now;
     this.#hasChanged = true;
     if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * STREAM_COST);
+  }
+
+  get #now(): number {
+    return Math.max(this.#calledAt, this.#ports.slices.now);
   }
 
   *#releaseAll(): Generator<number, void> {
@@ -96,11 +99,11 @@ export class EarlyInterests {
       for (const [slot, ofSlot] of this.#waiting) {
         for (const waiting of ofSlot.values()) {
           if (this.#ports.isTakingOver(slot)) break;
-          yield this.#releaseIfDue(slot, waiting, this.#ports.slices.now);
+          yield this.#releaseIfDue(slot, waiting, this.#now);
         }
         if (ofSlot.size === 0) this.#waiting.delete(slot);
         // a request may have come before the table that gave this node the slot
-        else this.#ports.hurry(slot, this.#ports.slices.now);
+        else this.#ports.hurry(slot, this.#now);
         yield WAITING_COST;
       }
     }

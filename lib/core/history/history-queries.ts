@@ -250,6 +250,7 @@ export class HistoryQueries {
   /** Adds the result of one read, or null if the owner could not give one. Returns true if the next read can follow at once. */
   #addResult(query: HistoryQuery, read: ReadResult | null, now: number): boolean {
     if (read === null || this.#waitsForSearch(query, read, now)) {
+      if (read !== null) query.pauseMs = QUERY_TIMES.retryMs;
       retryLater(query, now);
       return false;
     }
