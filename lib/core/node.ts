@@ -421,6 +421,7 @@ export class Core {
 
   #adoptTable(now: number): void {
     const previousIteration = this.placement.table.iteration;
+    this.#parts.feeds.beforeTable(now);
     this.placement.adopt();
     const { table } = this.placement;
     // a member that only others have met may not exist
@@ -439,7 +440,6 @@ export class Core {
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
     this.#tableChanged = true;
-    this.#parts.peerReaders.onTable();
     this.#parts.feeds.onTable(now);
     this.#parts.publishRouter.onTable(now);
     this.#parts.sessionMoves.onTable();

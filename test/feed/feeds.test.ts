@@ -477,3 +477,51 @@ test('a feed learns from the owner that its channel has ended', (t) => {
   harness.feeds.onMessage(OWNER, { ...start, hasEnded: true }, 0);
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered, at the end']);
 });
+
+/** A node with many channels that a peer reads, and one that a client reads, loses them all. */
+function loseManyChannels() {
+  const harness = new FeedHarness();
+  for (let i = 0; i < 5_000; i++)
+    harness.peers.onInterest(PEER, { type: 'interest', channel: `c${i}`, streamId: i, after: 'now' }, 0);
+  const reader = new TestReader('c', 'now');
+  harness.feeds.attach(reader, 0);
+  harness.sent.length = 0;
+  harness.owner = OWNER;
+  harness.feeds.onTable(0);
+  return { harness, reader };
+}
+
+test('the streams of many lost channels are ended in slices, each once', (t) => {
+  const { harness } = loseManyChannels();
+  const takeEnded = () => harness.sent.splice(0).filter(({ message }) => message.type === 'feed-end').length;
+  const perTurn = [takeEnded()];
+  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
+    harness.slices.run(0);
+    perTurn.push(takeEnded());
+  }
+  t.deepEqual([perTurn.reduce((sum, count) => sum + count), harness.feeds.size], [5_000, 1]);
+  t.true(Math.max(...perTurn) <= 500, `${Math.max(...perTurn)} in one turn`);
+});
+
+test('a feed that gets a new reader or a message does not wait for its turn to find the new owner', (t) => {
+  const uses = [
+    (feeds: Feeds) => feeds.attach(new TestReader('c', 'now'), 0),
+    (feeds: Feeds) => feeds.onReceived('c', 0),
+  ];
+  for (const use of uses) {
+    const { harness } = loseManyChannels();
+    use(harness.feeds);
+    t.is(harness.lastSent('interest').channel, 'c');
+  }
+});
+
+test('a reader misses nothing if its channel comes back before its feed has had its turn', (t) => {
+  const { harness, reader } = loseManyChannels();
+  harness.stored.push(entry(B, 1));
+  harness.feeds.beforeTable(0);
+  harness.owner = ME;
+  harness.feeds.onTable(0);
+  harness.commit(entry(B, 2));
+  harness.feeds.tick(0);
+  t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
+});

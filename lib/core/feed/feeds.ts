@@ -15,6 +15,7 @@ import { type Entry, type Gap, positionAfter } from '../types.js';
 import { ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
+import { MovedFeeds } from './moved-feeds.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
@@ -43,6 +44,7 @@ export class Feeds {
   /** The latest time that a caller has passed, for work that continues in slices. */
   #calledAt = 0;
   readonly #catchUp: ReaderCatchUp;
+  readonly #moved: MovedFeeds;
   readonly #revisitAll: (budget: number) => void;
   readonly #openDue: (budget: number) => void;
 
@@ -56,6 +58,10 @@ export class Feeds {
         this.#open(feed, now);
       },
     });
+    this.#moved = new MovedFeeds(ports, {
+      leaveSource: (feed) => this.#leaveSource(feed),
+      revisit: (feed) => this.#revisit(feed, this.#now),
+    });
     this.#revisitAll = ports.slices.job(() => this.#revisitInSteps());
     this.#openDue = ports.slices.job(() => this.#openInSteps());
   }
@@ -66,7 +72,7 @@ export class Feeds {
 
   /** Starts to serve the reader from `reader.after`. */
   attach(reader: FeedReader, now: number): void {
-    let feed = this.#feeds.get(reader.channel);
+    let feed = this.#checked(reader.channel, now);
     if (feed === undefined) {
       feed = new Feed(reader.channel, this.#ports.slotOf(reader.channel));
       this.#feeds.set(reader.channel, feed);
@@ -146,7 +152,8 @@ export class Feeds {
 
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
-    const feed = this.#queue.size + this.#toRevisit.size === 0 ? undefined : this.#feeds.get(channel);
+    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#moved.isChecking) return;
+    const feed = this.#checked(channel, now);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
     if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
@@ -154,9 +161,15 @@ export class Feeds {
 
   // changes of the table and of peers
 
-  /** Feeds whose channel has another owner now give up their source at once. They find the new one from the next `tick` on. */
+  beforeTable(now: number): void {
+    this.#calledAt = now;
+    this.#moved.finish();
+  }
+
+  /** Feeds whose channel has another owner now give up their source. They find the new one from the next `tick` on. */
   onTable(now: number): void {
-    for (const feed of this.#feeds.values()) if (this.#hasMoved(feed)) this.#retryLater(feed, now, 0);
+    this.#calledAt = now;
+    this.#moved.onTable(this.#feeds);
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
@@ -200,6 +213,8 @@ export class Feeds {
       case 'feed-position':
         return feed.deliverPosition(parsePosition(m.position));
       case 'feed-end':
+        // the owner has ended the stream, so it needs no `interest-drop`
+        feed.upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
         return this.#retryLater(feed, now, upstream.kind === 'requested' ? upstream.backoffMs : 0);
       default:
         m satisfies never;
@@ -222,14 +237,12 @@ export class Feeds {
   }
 
   *#revisitInSteps(): Generator<number, void> {
-    for (const feed of [...this.#toRevisit]) {
-      if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) continue;
-      yield this.#revisit(feed, this.#now);
-    }
+    for (const feed of [...this.#toRevisit]) yield this.#revisit(feed, this.#now);
   }
 
   /** Returns the cost. */
   #revisit(feed: Feed, now: number): number {
+    if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) return 0;
     const { upstream } = feed;
     const readers = feed.laggingReaders.size;
     if (feed.isEstablished) this.#catchUp.continueAll(feed, now);
@@ -262,9 +275,20 @@ export class Feeds {
 
   // finding the source
 
-  #hasMoved({ upstream, slot }: Feed): boolean {
-    if (upstream.kind === 'local') return !this.#ports.serves(slot);
-    return upstream.kind === 'none' || upstream.node !== this.#ports.ownerOf(slot);
+  /** The channel's feed, after it has left a source that no longer owns the channel. */
+  #checked(channel: string, now: number): Feed | undefined {
+    const feed = this.#feeds.get(channel);
+    if (feed === undefined || !this.#moved.isChecking) return feed;
+    this.#calledAt = now;
+    this.#moved.check(feed);
+    return this.#feeds.get(channel);
+  }
+
+  /** Peers that read the feed have to ask the new owner themselves. If it has no other readers, it ends with them. */
+  #leaveSource(feed: Feed): void {
+    const wasLocal = feed.upstream.kind === 'local';
+    this.#retryLater(feed, this.#now, 0);
+    if (wasLocal) for (const reader of this.readersOf(feed.channel)) reader.onChannelMoved();
   }
 
   #openOrQueue(feed: Feed, now: number): void {

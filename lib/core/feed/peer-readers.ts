@@ -67,6 +67,11 @@ class PeerReader extends FeedReader {
     });
   }
 
+  override onChannelMoved(): void {
+    this.#send({ type: 'feed-end', channel: this.channel, streamId: this.streamId });
+    this.#parent.onInterestDrop(this.peer, this.channel, this.streamId);
+  }
+
   flush(): void {
     if (this.#batch.length === 0) return;
     const entries = this.#batch;
@@ -135,18 +140,6 @@ export class PeerReaders {
 
   onPeerReset(peer: NodeId): void {
     for (const channel of [...(this.#readers.get(peer)?.keys() ?? [])]) this.#detach(peer, channel);
-  }
-
-  /** The table changed. Peers reading channels that this node no longer owns must ask the new owner. */
-  onTable(): void {
-    for (const [peer, readers] of this.#readers) {
-      for (const reader of [...readers.values()]) {
-        if (this.ports.serves(this.ports.slotOf(reader.channel))) continue;
-        reader.flush();
-        this.#detach(peer, reader.channel);
-        this.ports.send(peer, { type: 'feed-end', channel: reader.channel, streamId: reader.streamId });
-      }
-    }
   }
 
   flush(): void {

@@ -62,6 +62,9 @@ export abstract class FeedReader {
   abstract onGap(gap: Gap): void;
   abstract onPosition(position: Position): void;
 
+  /** This node has lost the channel to another owner. Only a peer has to know. */
+  onChannelMoved(): void {}
+
   /** Whether the entry has a key, and the reader skips it because it had it before its log was lost. */
   skipsLostValue({ key, logId, s }: Entry): boolean {
     return key !== undefined && s <= (this.ahead?.get(lostName(logId)) ?? 0);
