@@ -42,6 +42,17 @@ test('a client that only publishes is asked to move before its node leaves, and 
   t.is(idle.sink.closed?.code, CLOSE.draining);
 });
 
+test('a publisher that its API key has identified before `connect` is not asked to move, and does not delay the drain', (t) => {
+  const cluster = startCluster();
+  const leaving = cluster.nodes[2]!;
+  const { session, sink } = cluster.connect(leaving, '');
+  session.onMessage({ type: 'connect', relay: true }, cluster.now);
+  session.onMessage({ type: 'publish', ref: 1, messages: [ITEM] }, cluster.now);
+  leaving.core.drain(cluster.now);
+  cluster.runUntil(() => leaving.core.state === 'left', 3_000);
+  t.deepEqual([sink.ofType('move'), sink.closed?.code], [[], CLOSE.draining]);
+});
+
 test('a session is closed only after its publishes and queries are answered', (t) => {
   const cluster = startCluster();
   const { session, sink } = cluster.connect(cluster.nodes.find((node) => !node.core.homeOf('room').self)!, '');

@@ -88,7 +88,7 @@ export class Session {
   readonly user: string;
   readonly sink: SessionSink;
   /** This node must serve the client, whatever the table says. */
-  readonly mustRelay: boolean;
+  mustRelay: boolean;
   readonly mayRedirect: boolean;
   readonly movable: boolean;
   readonly directUrlOf: SessionRequest['directUrlOf'];
@@ -222,7 +222,8 @@ export class Session {
   #handle(message: ClientMessage, now: number): void {
     switch (message.type) {
       case 'connect':
-        // the URL has already said who the client is, and opened the session; only the position is new
+        // the upgrade request has already said who the client is, and opened the session; only `relay` and the position are new
+        this.mustRelay ||= message.relay === true;
         if (message.after !== undefined && this.user !== '') this.#subscribe(`@${this.user}`, message.after, now);
         return;
       case 'subscribe':
