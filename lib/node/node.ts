@@ -130,6 +130,8 @@ export class Node extends AppCalls {
       () => this.#scheduler.requestFlush(),
       () => this.#core.slices,
     );
+    // Node loads `fetch` with its first use, which would stop a serving node for about 50 ms
+    if (options.eventsUrl + options.authUrl + options.publishUrl !== '') new Headers();
     const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(this, options, () => this.#context);
     this.#unreached = new Unreached(this, () => this.#context, webhooks?.sendUnreached.bind(webhooks));
   }
