@@ -34,8 +34,10 @@ type FeedMessage = Extract<
 export class Feeds {
   readonly #ports: FeedPorts;
   readonly #feeds = new Map<string, Feed>();
-  /** Feeds to check again later: without a source, waiting for the owner's answer, or with readers that catch up. */
+  /** Feeds to check again later: without a source, or with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
+  /** Feeds that wait for the owner's answer, in the order in which they have asked. */
+  readonly #requested = new Set<Feed>();
   readonly #queue = new FeedQueue();
   /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
   readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
@@ -222,12 +224,18 @@ export class Feeds {
   }
 
   nextWakeAt(now: number): number {
-    return this.#toRevisit.size + this.#queue.size === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
+    const waiting = this.#toRevisit.size + this.#requested.size + this.#queue.size;
+    return waiting === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
   }
 
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
     this.#calledAt = now;
+    for (const feed of this.#requested) {
+      if (feed.upstream.kind === 'requested' && !isOverdue(feed.upstream, now)) break;
+      this.#requested.delete(feed);
+      if (feed.upstream.kind === 'requested') this.#toRevisit.add(feed);
+    }
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
     this.#openQueued(now);
   }
@@ -248,10 +256,9 @@ export class Feeds {
     if (feed.isEstablished) this.#catchUp.continueAll(feed, now);
     else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
       this.#openOrQueue(feed, now);
-    else if (upstream.kind === 'requested' && now >= upstream.requestedAt + FEED_TIMES.answerMs)
-      this.#retryLater(feed, now, upstream.backoffMs);
+    else if (upstream.kind === 'requested' && isOverdue(upstream, now)) this.#retryLater(feed, now, upstream.backoffMs);
     else {
-      this.#toRevisit.add(feed);
+      if (upstream.kind === 'none') this.#toRevisit.add(feed);
       return WAITING_COST;
     }
     return READER_COST * (1 + readers);
@@ -331,7 +338,8 @@ export class Feeds {
     feed.upstream = { kind: 'requested', node: owner, streamId, requestedAt: now, backoffMs };
     const after = feed.liveReaders.length === 0 ? 'now' : formatPosition(feed.cursor);
     this.#ports.send(owner, { type: 'interest', channel: feed.channel, streamId, after });
-    this.#toRevisit.add(feed);
+    this.#requested.delete(feed);
+    this.#requested.add(feed);
   }
 
   /** This node serves the channel now. Live readers first catch up from where they are. */
@@ -378,5 +386,10 @@ export class Feeds {
     this.#cancelUpstream(feed);
     this.#feeds.delete(feed.channel);
     this.#toRevisit.delete(feed);
+    this.#requested.delete(feed);
   }
+}
+
+function isOverdue({ requestedAt }: { readonly requestedAt: number }, now: number): boolean {
+  return now >= requestedAt + FEED_TIMES.answerMs;
 }
