@@ -1,6 +1,6 @@
 /** All cases of the workload `scale`, in the order in which they run. */
 import type { ScaleCase } from './case.js';
-import { crowd, users } from './cases/crowd.js';
+import { crowd, followedUsers, users } from './cases/crowd.js';
 import { events } from './cases/events.js';
 import { fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
@@ -20,6 +20,7 @@ export function onAtMost(nodesMax: number, scaleCase: ScaleCase): ScaleCase {
 export const SCALE_CASES: readonly ScaleCase[] = [
   crowd,
   users,
+  followedUsers,
   fanout,
   leaving,
   presence,

@@ -8,6 +8,7 @@ import { mean } from '../../../harness/stats.js';
 import type { ScaleBed } from '../bed.js';
 import type { Outcome, ScaleCase } from '../case.js';
 import { Room } from '../room.js';
+import { eventsOptions } from './events.js';
 
 const OFF_SHARE_MAX_PERCENT = 10;
 const PUBLISH_PAUSE_MS = 1_000;
@@ -36,6 +37,13 @@ export const users: ScaleCase = {
   name: 'users',
   title: 'Users with a channel each, and a fourth node that joins',
   run: async (bed, size) => join(bed, await Room.fill(bed, size, 'users'), size),
+};
+
+export const followedUsers: ScaleCase = {
+  ...users,
+  name: 'followed-users',
+  title: 'The same while the app follows who is online',
+  options: eventsOptions,
 };
 
 async function join(bed: ScaleBed, room: Room, size: number): Promise<Required<Outcome>> {

@@ -14,6 +14,11 @@ async function startApp(): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
+/** Options with which nodes send their events to such an app. */
+export async function eventsOptions(): Promise<string[]> {
+  return ['--events-url', await startApp(), '--events-secret', 'a secret that only this benchmark uses'];
+}
+
 export const events: ScaleCase = {
   name: 'events',
   title: 'Users connect, and the app follows who is online',
@@ -22,7 +27,7 @@ export const events: ScaleCase = {
   usualSize: 3_000,
   nodes: 3,
   isSpread: true,
-  options: async () => ['--events-url', await startApp(), '--events-secret', 'a secret that only this benchmark uses'],
+  options: eventsOptions,
   run: (bed, size) =>
     bed.measure(async () => {
       await Room.fill(bed, size, 'users');
