@@ -41,6 +41,8 @@ export interface LifecyclePorts {
   isAdopted(): boolean;
   /** The last attempt to connect to this peer showed that it is not at its address. */
   isRefusing(peer: NodeId): boolean;
+  /** The next owners know who is present in their channels, so the app will not hear of those users again. */
+  isPresenceReady(): boolean;
   /** Announces to the cluster that this node is now in this state. */
   announce(state: 'alive' | 'draining' | 'left', now: number): void;
   sessionCount(): number;
@@ -129,7 +131,8 @@ export class Lifecycle {
     }
     this.#handover.tick(now);
     this.#prepareDeadline = Math.max(this.#prepareDeadline, this.#handover.progressAt + LIFECYCLE_TIMES.prepareMs);
-    if (this.#handover.isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
+    const isPrepared = this.#handover.isPrepared && this.#ports.isPresenceReady();
+    if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
   }
 
   #becomeAlive(now: number): void {
@@ -160,7 +163,7 @@ export class Lifecycle {
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
-    if (!(isCopied && areMovesDone) && now < this.#drainDeadline) return;
+    if (!(isCopied && areMovesDone && this.#ports.isPresenceReady()) && now < this.#drainDeadline) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
   }

@@ -422,6 +422,7 @@ export class Core {
   #adoptTable(now: number): void {
     const previousIteration = this.placement.table.iteration;
     this.#parts.feeds.beforeTable(now);
+    this.#parts.presence.beforeTable();
     this.placement.adopt();
     const { table } = this.placement;
     // a member that only others have met may not exist

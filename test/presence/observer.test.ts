@@ -1,6 +1,8 @@
 /** The presence events that apps get. */
 import test from 'ava';
 import type { PresenceEvent } from '../../lib/core/presence/types.js';
+import { decodeFrame } from '../../lib/wire/peer-frame.js';
+import { decodePresence, PRESENCE_FROM } from '../../lib/wire/presence.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 
 /** Collects the events that the apps on all nodes get, in order, such as `join room alice`. */
@@ -108,4 +110,34 @@ test('no event is repeated if two nodes join a second after each other', (t) => 
   }
   cluster.run(10_000);
   t.deepEqual(events, []);
+});
+
+test('when a node joins and leaves under many users, each turn is about few channels, and the apps get no events', (t) => {
+  const cluster = new TestCluster();
+  const options = { slots: 4_096, sessionsPerSecond: 1e6 };
+  cluster.startAll(2, options);
+  const events = observe(cluster);
+  for (let i = 0; i < 8_000; i++) cluster.connect(cluster.nodes[i % 2]!, `u${i}`, { relay: true });
+  cluster.run(8_000);
+  t.is(events.splice(0).length, 8_000);
+  const namedInTurn = new Map<TestNode, number>();
+  let namedMax = 0;
+  cluster.onOutput = (node, frame) => {
+    const encoded = frame === null ? [] : decodeFrame(frame).messages.filter(([type]) => Number(type) >= PRESENCE_FROM);
+    const named = encoded
+      .map(decodePresence)
+      .flatMap((m): unknown => ('items' in m ? m.items : 'channels' in m ? m.channels : m));
+    namedInTurn.set(node, frame === null ? 0 : (namedInTurn.get(node) ?? 0) + named.length);
+    namedMax = Math.max(namedMax, namedInTurn.get(node)!);
+  };
+  const { core } = cluster.start({ ...options, seeds: [0] });
+  core.observePresence((event) => events.push(describe(event)), cluster.now);
+  cluster.runUntil(() => cluster.agreed(3), 20_000);
+  cluster.run(8_000);
+  core.drain(cluster.now);
+  cluster.runUntil(() => core.state === 'left', 20_000);
+  cluster.kill(cluster.nodes[2]!);
+  cluster.run(8_000);
+  t.deepEqual(events, []);
+  t.true(namedMax <= 1_000, `${namedMax} channels in one turn`);
 });

@@ -78,6 +78,10 @@ export class EventQueue {
     if (this.#slotsToSnapshot.size > 0) this.#ports.onWaiting();
   }
 
+  hasEventsOf(channel: string): boolean {
+    return this.#unconfirmed.has(channel);
+  }
+
   /** The subjects in this channel about which the receiver may not have the latest event. */
   unconfirmedIn(channel: string): Iterable<string> {
     return this.#unconfirmed.get(channel)?.keys() ?? [];
@@ -85,6 +89,7 @@ export class EventQueue {
 
   /** Another node owns the channel now. Events from here could arrive after newer ones from there. */
   dropChannel(channel: string): void {
+    if (!this.hasEventsOf(channel)) return;
     for (const queued of [...(this.#unconfirmed.get(channel)?.values() ?? [])].flat()) this.#remove(queued);
   }
 

@@ -29,6 +29,10 @@ export class ObservedChannel implements RosterReader {
     this.#onChange = onChange;
   }
 
+  get isObserver(): boolean {
+    return true;
+  }
+
   get isEmpty(): boolean {
     return !this.#isOccupied;
   }

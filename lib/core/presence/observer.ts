@@ -10,15 +10,21 @@ import { EventQueue } from './event-queue.js';
 import { ObservedChannel, type OnChange } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
+import { SlotAnnouncements } from './slot-announcements.js';
 import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 type Told = Extract<PresenceMessage, { type: 'told' }>;
 
+/** Further channels are announced in the next tick. */
+const CHANNELS_PER_TICK = 200;
+
 export interface ObserverPorts extends PresencePorts {
   watch(reader: RosterReader, now: number): void;
   unwatch(reader: RosterReader): void;
+  /** Asks for the channel's roster if this node has it from a former owner. */
+  askIfMoved(channel: string, now: number): void;
   /** Sends another node the roster of a channel that this node owns. */
   sendRoster(to: NodeId, channel: string, now: number): void;
   /** Whether a node has reported this subject to the roster of a channel that this node owns. */
@@ -33,6 +39,11 @@ export class PresenceObserver {
   readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
+  readonly #announcements = new SlotAnnouncements({
+    channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
+    announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
+    sendRostersToNextOwner: (slot, now) => this.#sendRostersToNextOwner(slot, now),
+  });
   #served = new Set<Slot>();
   /** Slots with followed channels that this node owns, but does not serve yet. */
   #takingOver = new Set<Slot>();
@@ -55,6 +66,10 @@ export class PresenceObserver {
   constructor(ports: ObserverPorts, now: number) {
     this.#ports = ports;
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
+  }
+
+  get isPreparing(): boolean {
+    return this.#announcements.isPreparing || this.#ports.nextIteration() !== this.#nextIteration;
   }
 
   addReceiver(onWaiting: () => void): EventQueue {
@@ -81,6 +96,7 @@ export class PresenceObserver {
     for (const channel of channels) {
       const observed = this.#find(channel) ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      this.#ports.askIfMoved(channel, now);
       const earlier = this.#doubts.get(observed);
       // a former owner that still asks cannot know what the app has accepted from this node
       if (this.#served.has(observed.slot)) this.#repairSoon(now);
@@ -113,16 +129,19 @@ export class PresenceObserver {
   }
 
   /** This node has taken these slots over. Returns the channels that it follows in them. */
-  onServed(slots: readonly Slot[], now: number): string[] {
-    const channels = slots.flatMap((slot) => [...this.#channelsOf(slot)]);
+  onServed(slots: readonly Slot[], now: number): Iterable<string> {
     for (const slot of slots) {
       this.#served.add(slot);
       this.#takingOver.delete(slot);
       this.#toRepair.add(slot);
     }
-    for (const observed of channels) this.#toAnnounce.add(observed);
+    this.#announceLater(slots);
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
-    return channels.map(({ channel }) => channel);
+    return this.#namesIn(slots);
+  }
+
+  *#namesIn(slots: readonly Slot[]): Generator<string> {
+    for (const slot of slots) yield* this.#slots.get(slot)?.keys() ?? [];
   }
 
   onTable(now: number): void {
@@ -137,7 +156,7 @@ export class PresenceObserver {
     this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
     // the next owners may be other nodes now
-    for (const observed of this.#ownChannels()) this.#toAnnounce.add(observed);
+    this.#announceLater(this.#served);
   }
 
   #owns(slot: Slot): boolean {
@@ -151,8 +170,9 @@ export class PresenceObserver {
   #onSlotLost(slot: Slot, now: number): void {
     const told = this.#giveUp(slot, now);
     const owner = this.#ports.ownerOf(slot);
+    const isPrepared = !this.#announcements.delete(slot) && this.#expectedOwners.has(owner!);
     if (owner === undefined) return;
-    if (!this.#expectedOwners.has(owner)) return void this.#toHandOver.push({ told });
+    if (!isPrepared) return void this.#toHandOver.push({ told });
     if (told.channels.length > 0) this.#toHandOver.push({ told, prepared: owner });
     // the last `follow` may be older than the last events
     for (const { channel, unconfirmed: subjects } of told.channels) {
@@ -178,20 +198,21 @@ export class PresenceObserver {
 
   nextWakeAt(): number {
     if (this.#ports.nextIteration() !== this.#nextIteration) return 0;
-    let at = Math.min(this.#repairAt, this.#snapshotAt);
+    let at = Math.min(this.#repairAt, this.#snapshotAt, this.#announcements.nextWakeAt());
     for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
     return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
   }
 
   tick(now: number): void {
-    if (this.#ports.nextIteration() !== this.#nextIteration) this.#prepareNextOwners(now);
+    if (this.#ports.nextIteration() !== this.#nextIteration) this.#prepareNextOwners();
     if (now >= this.#repairAt) this.#repair(now);
     if (now >= this.#snapshotAt) {
       this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
       for (const queue of this.#queues) queue.addSnapshots(this.#served);
     }
     for (const queue of this.#queues) queue.tick(now);
-    if (now >= this.#announceAt && this.#toAnnounce.size > 0) this.#announce(now);
+    this.#announcements.tick(now);
+    if (now >= this.#announceAt && this.#toAnnounce.size > 0) this.#announceChanges(now);
   }
 
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
@@ -200,9 +221,7 @@ export class PresenceObserver {
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
         const owns = this.#served.has(slot);
-        if (owns ? this.#isNeeded(observed) : now < observed.followedUntil) {
-          if (owns) this.#toAnnounce.add(observed);
-        } else {
+        if (owns ? !this.#isNeeded(observed) : now >= observed.followedUntil) {
           channels.delete(channel);
           this.#doubts.delete(observed);
           this.#ports.unwatch(observed);
@@ -210,6 +229,7 @@ export class PresenceObserver {
         yield RENEWAL_COST;
       }
       if (channels.size === 0) this.#slots.delete(slot);
+      else if (this.#served.has(slot)) this.#announcements.add(slot);
     }
   }
 
@@ -218,19 +238,39 @@ export class PresenceObserver {
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
-  #prepareNextOwners(now: number): void {
+  #prepareNextOwners(): void {
     this.#nextIteration = this.#ports.nextIteration();
     for (const node of this.#ports.presentAndNextOwners()) this.#expectedOwners.add(node);
-    for (const observed of this.#ownChannels()) this.#toAnnounce.add(observed);
-    for (const [node, { channels }] of this.#announce(now))
-      for (const channel of channels) this.#ports.sendRoster(node, channel, now);
+    const { self, nextOwnerOf } = this.#ports;
+    for (const slot of this.#served)
+      if (this.#slots.has(slot) && (nextOwnerOf(slot) ?? self) !== self) this.#announcements.prepare(slot);
   }
 
-  #announce(now: number): ReadonlyMap<NodeId, Follow> {
+  #sendRostersToNextOwner(slot: Slot, now: number): void {
+    const owner = this.#ports.nextOwnerOf(slot);
+    if (owner === undefined || owner === this.#ports.self) return;
+    for (const { channel } of this.#channelsOf(slot)) this.#ports.sendRoster(owner, channel, now);
+  }
+
+  #announceLater(slots: Iterable<Slot>): void {
+    for (const slot of slots) if (this.#slots.has(slot)) this.#announcements.add(slot);
+  }
+
+  #announceChanges(now: number): void {
+    const channels: ObservedChannel[] = [];
+    for (const observed of this.#toAnnounce) {
+      this.#toAnnounce.delete(observed);
+      if (channels.push(observed) === CHANNELS_PER_TICK) break;
+    }
+    this.#announceAt = now + this.#announce(channels) * PRESENCE_TIMES.announcePerUserMs;
+  }
+
+  /** Sends `follow` to the possible next owners. Returns how many subjects it names. */
+  #announce(channels: readonly ObservedChannel[]): number {
     type Items = { channel: string; subjects: string[] }[];
     const messages = new Map<NodeId, { type: 'follow'; channels: string[]; unconfirmed: Items }>();
     let subjectCount = 0;
-    for (const observed of this.#toAnnounce) {
+    for (const observed of channels) {
       if (!this.#served.has(observed.slot)) continue;
       const { channel } = observed;
       const subjects = this.#doubtsForNextOwner(observed);
@@ -242,10 +282,8 @@ export class PresenceObserver {
         messages.set(node, message);
       }
     }
-    this.#toAnnounce.clear();
-    this.#announceAt = now + subjectCount * PRESENCE_TIMES.announcePerUserMs;
     for (const [node, message] of messages) for (const part of inParts(message)) this.#ports.send(node, part);
-    return messages;
+    return subjectCount;
   }
 
   #repairSoon(now: number): void {
@@ -268,7 +306,7 @@ export class PresenceObserver {
       else this.#repairSoon(now);
     }
     for (const queue of this.#queues) queue.addSnapshots(this.#toRepair);
-    for (const slot of this.#toRepair) for (const observed of this.#channelsOf(slot)) this.#toAnnounce.add(observed);
+    this.#announceLater(this.#toRepair);
     this.#toRepair.clear();
   }
 
@@ -298,6 +336,7 @@ export class PresenceObserver {
   }
 
   #unconfirmedIn(observed: ObservedChannel): string[] {
+    if (!this.#doubts.has(observed) && !this.#queues.some((queue) => queue.hasEventsOf(observed.channel))) return [];
     const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
     return [...new Set([...(this.#doubts.get(observed)?.keys() ?? []), ...queued])];
   }
@@ -333,10 +372,6 @@ export class PresenceObserver {
 
   #channelsOf(slot: Slot): Iterable<ObservedChannel> {
     return this.#slots.get(slot)?.values() ?? [];
-  }
-
-  #ownChannels(): ObservedChannel[] {
-    return [...this.#served].flatMap((slot) => [...this.#channelsOf(slot)]);
   }
 
   #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {

@@ -25,8 +25,11 @@ export interface PresencePorts {
   hasReaders(channel: string): boolean;
   /** All channels for which `hasReaders` is true. */
   channelsRead(): Iterable<string>;
+  channelCount(): number;
   /** Nodes that would own the channel if its owner failed, or will own it soon. */
   successorsOf(channel: string): readonly NodeId[];
+  /** The owner in the next table; undefined if no node is joining or leaving. */
+  nextOwnerOf(slot: Slot): NodeId | undefined;
   /** The iteration of the next table; '' if no node is joining or leaving. */
   nextIteration(): string;
   /** The live nodes in the table, and those that the next table adds. */

@@ -6,7 +6,10 @@ import { HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
+import { Deque } from '../memory/deque.js';
 import { COST_PER_SHARE } from '../slices.js';
+import { visitInSteps } from '../visit-in-steps.js';
+import { Backlog } from './backlog.js';
 import { isVisibleClient } from './census.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
@@ -17,7 +20,7 @@ import { ReaderStates } from './reader-states.js';
 import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
-import { PRESENCE_TIMES } from './times.js';
+import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES } from './times.js';
 import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
@@ -31,7 +34,13 @@ export class ChannelPresence {
   /** Channels whose readers have changed since the last report. */
   readonly #toReport = new Set<LocalReaders>();
   /** Messages from this node to itself, handled in the next `tick` at the latest. */
-  readonly #toSelf: PresenceMessage[] = [];
+  readonly #toSelf = new Deque<PresenceMessage>();
+  readonly #backlog: Backlog;
+  #isSendingDue = false;
+  readonly #report: (budget: number) => void;
+  /** The latest time that a caller has passed, for work that continues in slices. */
+  #calledAt = 0;
+  readonly #now = (): number => Math.max(this.#calledAt, this.#ports.slices.now);
   readonly #renew: (budget: number) => void;
   #lastVersion = 0;
   readonly #nextVersion = (): number => ++this.#lastVersion;
@@ -48,6 +57,8 @@ export class ChannelPresence {
     this.#rosters = new Rosters(this.#ports);
     this.#queries = new PresenceQueries(this.#ports, this.#states);
     this.#views = new RosterViews(this.#ports, this.#queries);
+    this.#backlog = new Backlog(ports.slices, () => this.#handleToSelf(this.#now()));
+    this.#report = ports.slices.job(() => this.#reportAll());
     this.#renew = ports.slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
   }
 
@@ -55,13 +66,15 @@ export class ChannelPresence {
 
   /** A receiver that accepts everything at once. */
   observe(emit: (event: PresenceEvent, slot: number) => void, now: number, onSnapshot?: (one: Snapshot) => void): void {
-    const feed = this.openFeed(() => {
+    const takeAll = this.#ports.slices.job(function* () {
       for (let batch = feed.next(); batch !== null; batch = feed.next()) {
         for (const { event, slot } of batch.events) emit(event, slot);
         for (const snapshot of batch.snapshots) onSnapshot?.(snapshot);
         feed.settle('accepted', now);
+        yield batch.snapshots.length > 0 ? COST_PER_SHARE : batch.events.length;
       }
-    }, now);
+    });
+    const feed: EventQueue = this.openFeed(() => takeAll(COST_PER_SHARE), now);
   }
 
   /** Adds a receiver for the events of the channels that this node owns. Users already there cause no `join`. */
@@ -71,22 +84,21 @@ export class ChannelPresence {
       ...this.#ports,
       watch: (reader, at) => this.#views.watch(reader, ANY_LIST, at),
       unwatch: (reader) => this.#views.unwatch(reader),
+      askIfMoved: (channel, at) => this.#views.askIfMoved(channel, at),
       sendRoster: (to, channel, at) => this.#rosters.onWatch(to, { channel, version: '' }, at),
       isReported: (channel, subject) => this.#rosters.isReported(channel, subject),
     };
     this.#observer = new PresenceObserver(ports, now);
     const feed = this.#observer.addReceiver(onWaiting);
     this.#observer.onTable(now);
-    this.#observeAll(false, now);
+    for (const channel of this.#ports.channelsRead()) this.#observeIfServed(channel, false, now);
     this.#handleToSelf(now);
     return feed;
   }
 
   /** A client has subscribed to the channel. Ignores hidden ones: the app itself, and polls that do not wait. */
   attach(reader: ClientReader, now: number): void {
-    if (this.#observer !== null && !reader.session.isHidden && this.#serves(reader.channel)) {
-      this.#observer.observe(reader.channel, true, now);
-    }
+    if (!reader.session.isHidden) this.#observeIfServed(reader.channel, true, now);
     const local = this.#localReaders.get(reader.channel);
     if (local === undefined || reader.session.isHidden) return;
     local.add(reader);
@@ -150,20 +162,34 @@ export class ChannelPresence {
   // other nodes
 
   onMessage(from: NodeId, m: PresenceMessage, now: number): void {
-    this.#handle(from, m, now);
-    this.#handleToSelf(now);
+    // who asks this node for its readers waits only for a limited time
+    if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer')
+      return this.#handle(from, m, now);
+    const cost = CHANNEL_COST * Math.max(1, 'items' in m ? m.items.length : 'channels' in m ? m.channels.length : 0);
+    this.#addToBacklog(this.#handleLater(from, m, cost), now, this.#backlog.isOverdue(now) ? 2 * cost : 0);
+  }
+
+  *#handleLater(from: NodeId, m: PresenceMessage, cost: number): Generator<number, void> {
+    this.#handle(from, m, this.#now());
+    yield cost;
+  }
+
+  #addToBacklog(steps: Iterable<number, void>, now: number, budget = COST_PER_SHARE): void {
+    this.#calledAt = now;
+    this.#backlog.add(steps, now, budget);
   }
 
   /** Another node has begun to read the channel from this one. */
   onInterest(from: NodeId, channel: string, now: number): void {
     this.#rosters.onInterest(from, channel);
-    if (this.#serves(channel)) this.#observer?.observe(channel, true, now);
+    this.#observeIfServed(channel, true, now);
     this.#handleToSelf(now);
   }
 
   /** The link broke, or a new one opened. */
   onPeerReset(peer: NodeId, now: number): void {
-    this.#rosters.onPeerReset(peer, now);
+    // after the messages that came over the old link, and before those of the next
+    this.#addToBacklog(this.#rosters.onPeerReset(peer, now), now);
     this.#queries.onPeerReset(peer, now);
     this.#observer?.onPeerReset(peer, now);
   }
@@ -171,8 +197,14 @@ export class ChannelPresence {
   /** This node has taken these slots over. */
   onServed(slots: readonly Slot[], now: number): void {
     this.#rosters.onServed(now);
-    for (const channel of this.#observer?.onServed(slots, now) ?? []) this.#views.askIfUnanswered(channel, now);
-    this.#handleToSelf(now);
+    if (this.#observer !== null) this.#addToBacklog(this.#askSelf(this.#observer.onServed(slots, now)), now);
+  }
+
+  *#askSelf(channels: Iterable<string>): Generator<number, void> {
+    for (const channel of channels) {
+      this.#views.askIfUnanswered(channel, this.#now());
+      yield CHANNEL_COST;
+    }
   }
 
   /** This node now serves a channel that had readers here before. */
@@ -181,21 +213,39 @@ export class ChannelPresence {
     this.#observer?.observe(channel, true, now);
   }
 
+  /** The next owners have yet to get rosters from this node. */
+  get isPreparingNextOwners(): boolean {
+    return this.#observer?.isPreparing ?? false;
+  }
+
+  /** This node has sent the rosters that the next owners need, and has handled those that it has got. */
+  get isReadyForNextTable(): boolean {
+    return !this.isPreparingNextOwners && this.#backlog.isEmpty;
+  }
+
+  beforeTable(): void {
+    this.#rosters.beforeTable();
+  }
+
   onTable(now: number): void {
     // first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);
     this.#rosters.onTable(now);
-    this.#views.onTable(now);
-    // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
-    this.#observeAll(true, now);
-    this.#handleToSelf(now);
+    this.#addToBacklog(this.#followTable(), now);
   }
 
-  #observeAll(emitsPresent: boolean, now: number): void {
+  *#followTable(): Generator<number, void> {
+    yield* this.#views.askNewOwners(this.#now);
     if (this.#observer === null) return;
-    for (const channel of this.#ports.channelsRead()) {
-      if (this.#serves(channel)) this.#observer.observe(channel, emitsPresent, now);
-    }
+    yield* visitInSteps({ size: this.#ports.channelCount(), values: this.#ports.channelsRead }, (channel) => {
+      // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
+      this.#observeIfServed(channel, true, this.#now());
+      return CHECK_COST;
+    });
+  }
+
+  #observeIfServed(channel: string, emitsPresent: boolean, now: number): void {
+    if (this.#observer !== null && this.#serves(channel)) this.#observer.observe(channel, emitsPresent, now);
   }
 
   #serves(channel: string): boolean {
@@ -219,14 +269,33 @@ export class ChannelPresence {
     }
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
-      for (const local of this.#toReport) if (!local.report(now, this.#ports.send)) this.#toReport.delete(local);
-      this.#handleToSelf(now);
-      this.#rosters.tick(now);
-      this.#views.tick(now);
+      this.#calledAt = now;
+      this.#report(COST_PER_SHARE);
+      if (!this.#isSendingDue) {
+        this.#isSendingDue = true;
+        this.#addToBacklog(this.#sendDue(now), now);
+      }
     }
     this.#handleToSelf(now);
     this.#observer?.tick(now);
     this.#handleToSelf(now);
+  }
+
+  /** Reports do not wait in the backlog, or a user who has moved here would be taken for gone. */
+  #reportAll(): Iterable<number, void> {
+    return visitInSteps(this.#toReport, (local) => {
+      const isPending = local.report(this.#now(), this.#ports.send);
+      if (!isPending) this.#toReport.delete(local);
+      this.#handleToSelf(this.#now());
+      return isPending ? CHECK_COST : CHANNEL_COST;
+    });
+  }
+
+  /** Timeouts are judged as of `dueAt`, because answers that have come since then are further back in the backlog. */
+  *#sendDue(dueAt: number): Generator<number, void> {
+    yield* this.#rosters.sendDue(dueAt);
+    yield* this.#views.askAgain(dueAt, this.#now);
+    this.#isSendingDue = false;
   }
 
   /** `now`: when it began. */

@@ -14,6 +14,7 @@ type Members = Extract<ServerMessage, { type: 'members' }>;
 /** A client that reads the channel, or the observer that reports events to the app (observer.ts). */
 export interface RosterReader {
   readonly channel: string;
+  readonly isObserver?: boolean;
   readonly session: { send(message: ServerMessage): void };
 }
 
@@ -54,6 +55,11 @@ export class RosterView {
 
   get isUnused(): boolean {
     return this.#readers.size === 0;
+  }
+
+  get hasClients(): boolean {
+    for (const reader of this.#readers.keys()) if (reader.isObserver !== true) return true;
+    return false;
   }
 
   /** Returns true, once, if clients wait for their first list and the nodes should be asked directly. */

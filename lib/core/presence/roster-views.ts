@@ -2,10 +2,11 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
 import { renewInSteps } from '../renewals.js';
+import { visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
-import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 
 type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
 
@@ -37,8 +38,11 @@ export class RosterViews {
     if (view === undefined) {
       view = new RosterView(reader.channel);
       this.#views.set(reader.channel, view);
-      this.#ask(view, now);
+      // owners send their rosters to a joining node unasked
+      if (reader.isObserver && !this.#ports.hasJoined()) this.#unanswered.set(view, now + PRESENCE_TIMES.retryMs);
+      else this.#ask(view, now);
     }
+    this.askIfMoved(reader.channel, now);
     this.#unused.delete(view);
     view.add(reader, knownVersion);
     this.#askNodesIfNeeded(view, now);
@@ -69,9 +73,19 @@ export class RosterViews {
     } else if (!view.onChanges(m)) this.#ask(view, now);
   }
 
-  /** Clients keep their list until the new owner has sent its roster. */
-  onTable(now: number): void {
-    for (const view of this.#views.values()) if (this.#ownerOf(view) !== view.owner) this.#ask(view, now);
+  /** Clients keep their list until the new owner has sent its roster. A node that only follows the channel waits for `follow`. */
+  askNewOwners(now: () => number): Iterable<number, void> {
+    return visitInSteps(this.#views, (view) => {
+      const owner = this.#ownerOf(view);
+      if (owner === view.owner || (owner !== this.#ports.self && !view.hasClients)) return CHECK_COST;
+      this.#ask(view, now());
+      return CHANNEL_COST;
+    });
+  }
+
+  askIfMoved(channel: string, now: number): void {
+    const view = this.#views.get(channel);
+    if (view !== undefined && !this.#unanswered.has(view) && this.#ownerOf(view) !== view.owner) this.#ask(view, now);
   }
 
   /** The owner ignores requests until it serves the channel. */
@@ -80,8 +94,14 @@ export class RosterViews {
     if (view !== undefined && this.#unanswered.has(view)) this.#ask(view, now);
   }
 
-  tick(now: number): void {
-    for (const [view, askAgainAt] of this.#unanswered) if (now >= askAgainAt) this.#ask(view, now);
+  /** Repeats the requests that were unanswered for too long at `dueAt`. */
+  askAgain(dueAt: number, now: () => number): Iterable<number, void> {
+    const unanswered = this.#unanswered;
+    return visitInSteps({ size: unanswered.size, values: () => unanswered.entries() }, ([view, askAgainAt]) => {
+      if (dueAt < askAgainAt) return CHECK_COST;
+      this.#ask(view, now());
+      return CHANNEL_COST;
+    });
   }
 
   /** Repeats the requests to the owners, and deletes views that have been unused since the last call. */

@@ -106,11 +106,11 @@ export class Roster {
     return true;
   }
 
-  /** The link with the node was lost or replaced, so its users may be gone. */
-  onNodeLost(node: NodeId, now: number): void {
+  /** The link with the node was lost or replaced, so its users may be gone. Returns whether `sendDue` must be called. */
+  onNodeLost(node: NodeId, now: number): boolean {
     this.watchers.delete(node);
-    this.asked.delete(node);
-    if (!this.#sources.has(node)) return;
+    const wasAsked = this.asked.delete(node);
+    if (!this.#sources.has(node)) return wasAsked;
     const until = now + PRESENCE_TIMES.lostMs;
     this.#anonymousMin = { count: this.#anonymous(now), until };
     this.#sources.delete(node);
@@ -119,13 +119,16 @@ export class Roster {
       this.#lost.delete(user);
       this.#lost.set(user, until);
     }
+    return true;
   }
 
-  onWatch(node: NodeId, version: string, now: number): void {
+  /** Returns true if `sendDue` must be called later. */
+  onWatch(node: NodeId, version: string, now: number): boolean {
     // send pending changes to the other watchers first; the new one gets them with the roster
-    this.sendDue(now);
+    const isPending = this.sendDue(now);
     this.watchers.set(node, now + PRESENCE_TIMES.leaseMs);
     if (this.#version !== '' && version !== this.#version) this.#sendRoster([node]);
+    return isPending;
   }
 
   /** Sends changes that are due. Returns true if it must be called again later. */

@@ -2,9 +2,11 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
 import { renewInSteps } from '../renewals.js';
+import { COST_PER_SHARE } from '../slices.js';
+import { visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
-import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 
 export class Rosters {
   readonly #ports: PresencePorts;
@@ -20,9 +22,13 @@ export class Rosters {
   };
   /** When the table last changed. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
+  /** The table has changed since the rosters of lost slots were last looked for. */
+  #mayHaveLost = false;
+  readonly #deleteLost: (budget: number) => void;
 
   constructor(ports: PresencePorts) {
     this.#ports = ports;
+    this.#deleteLost = ports.slices.job(() => this.#deleteLostInSteps());
     this.#versionPrefix = ports.random.name(6);
   }
 
@@ -38,8 +44,7 @@ export class Rosters {
     // if this node does not own the channel, the sender will ask the owner later
     if (!this.#ports.serves(this.#ports.slotOf(channel))) return;
     const roster = this.#rosters.get(channel) ?? this.#create(channel, now);
-    roster.onWatch(from, version, now);
-    this.#pending.add(roster);
+    if (roster.onWatch(from, version, now)) this.#pending.add(roster);
   }
 
   isReported(channel: string, subject: string): boolean {
@@ -73,26 +78,43 @@ export class Rosters {
     if (roster !== undefined) this.#ask(roster, [from]);
   }
 
-  onPeerReset(peer: NodeId, now: number): void {
-    for (const roster of this.#rosters.values()) {
-      roster.onNodeLost(peer, now);
-      this.#pending.add(roster);
-    }
+  onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
+    return visitInSteps(this.#rosters, (roster) => {
+      if (roster.onNodeLost(peer, now)) this.#pending.add(roster);
+      return CHECK_COST;
+    });
   }
 
   onServed(now: number): void {
     this.#movedAt = now;
   }
 
-  onTable(now: number): void {
-    this.#movedAt = now;
-    for (const roster of this.#rosters.values()) {
-      if (!this.#ports.serves(this.#ports.slotOf(roster.channel))) this.#delete(roster);
-    }
+  /** A lost slot may come back with the next table, and its old rosters must be gone by then. */
+  beforeTable(): void {
+    this.#deleteLost(Number.POSITIVE_INFINITY);
   }
 
-  tick(now: number): void {
-    for (const roster of this.#pending) if (!roster.sendDue(now)) this.#pending.delete(roster);
+  onTable(now: number): void {
+    this.#movedAt = now;
+    this.#mayHaveLost = true;
+    this.#deleteLost(COST_PER_SHARE);
+  }
+
+  *#deleteLostInSteps(): Generator<number, void> {
+    if (!this.#mayHaveLost) return;
+    this.#mayHaveLost = false;
+    yield* visitInSteps(this.#rosters, (roster) => {
+      if (!this.#ports.serves(this.#ports.slotOf(roster.channel))) this.#delete(roster);
+      return CHECK_COST;
+    });
+  }
+
+  sendDue(now: number): Iterable<number, void> {
+    return visitInSteps(this.#pending, (roster) => {
+      if (roster.sendDue(now)) return CHECK_COST;
+      this.#pending.delete(roster);
+      return CHANNEL_COST;
+    });
   }
 
   /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */

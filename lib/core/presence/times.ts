@@ -32,9 +32,13 @@ export const PRESENCE_TIMES = {
   /** The pause before something that the app refused is offered again. It doubles with each refusal. */
   refusedMs: 1_000,
   snapshotPauseMaxMs: 60_000,
+  /** An owner takes about this long, at most, to name all its channels to their followers. Less than `renewMs`. */
+  announceAllMs: 4_000,
   /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
   announcePerUserMs: 0.05,
 } as const;
 
-/** The cost (../slices.ts) of repeating the request for one channel. */
+/** Costs (../slices.ts) for one channel: of finding that it needs nothing, of repeating its request, and of anything else. */
+export const CHECK_COST = 1;
 export const RENEWAL_COST = 4;
+export const CHANNEL_COST = 10;

@@ -27,7 +27,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     name: 'users of a lost node stay',
     file: 'core/presence/roster',
     find: 'this.#sources.delete(node);',
-    replace: 'if (!this.#sources.delete(node) || true) return;',
+    replace: 'if (!this.#sources.delete(node) || true) return true;',
     rule: 'wrong list',
     profile: 'trouble',
     runsMax: 20,
@@ -44,8 +44,8 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'nodes do not ask a new owner who is present',
     file: 'core/presence/roster-views',
-    find: 'if (this.#ownerOf(view) !== view.owner)',
-    replace: 'if (false)',
+    find: 'if (owner === view.owner ||',
+    replace: 'if (true ||',
     alsoEdit: {
       file: 'core/presence/roster-views',
       find: "this.#ports.send(owner, { type: 'watch', items })",
@@ -99,7 +99,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'after a partition, the owner does not learn what the other side has told the app',
     file: 'core/presence/observer',
-    find: 'if (!this.#expectedOwners.has(owner))',
+    find: 'if (!isPrepared)',
     replace: 'if (false)',
     rule: 'wrong picture',
     profile: 'trouble',

@@ -1,0 +1,45 @@
+/**
+ * The work of presence on this node, in the order in which it has come up. When slots move, each of their channels needs several
+ * messages, and a node may have 100,000 channels. So that work runs in slices.
+ */
+import { Deque } from '../memory/deque.js';
+import type { Slices } from '../slices.js';
+
+/** A request that waited much longer would not renew its lease in time (`leaseMs` in times.ts). */
+const WAIT_MAX_MS = 5_000;
+
+export class Backlog {
+  readonly #queue = new Deque<{ readonly steps: Iterable<number, void>; readonly since: number }>();
+  readonly #afterStep: () => void;
+  readonly #run: (budget: number) => void;
+
+  constructor(slices: Pick<Slices, 'job'>, afterStep: () => void) {
+    this.#afterStep = afterStep;
+    this.#run = slices.job(() => this.#runAll());
+  }
+
+  get isEmpty(): boolean {
+    return this.#queue.length === 0;
+  }
+
+  /** Slices do not keep up, so whoever adds work should do some at once. */
+  isOverdue(now: number): boolean {
+    return now - (this.#queue.peek()?.since ?? now) > WAIT_MAX_MS;
+  }
+
+  /** `budget`: how much of the oldest work is done at once. The rest begins at the end of the turn. */
+  add(steps: Iterable<number, void>, now: number, budget: number): void {
+    this.#queue.push({ steps, since: now });
+    this.#run(budget);
+  }
+
+  *#runAll(): Generator<number, void> {
+    for (; !this.isEmpty; this.#queue.shift()) {
+      for (const cost of this.#queue.peek()!.steps) {
+        this.#afterStep();
+        yield cost;
+      }
+      this.#afterStep();
+    }
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Decides when an owner names which of its channels to the nodes that follow them. A channel that is new to a node costs it far more
+ * than it has cost the owner, and a joining node hears from all owners at once. So whole slots are announced at a steady pace.
+ */
+import type { Slot } from '../../wire/ids.js';
+import { PRESENCE_TIMES } from './times.js';
+
+const STEP_MS = 10;
+/** The slowest pace. It is faster if all slots would take longer than `announceAllMs`. */
+const CHANNELS_PER_STEP = 20;
+
+export interface SlotAnnouncementsPorts {
+  channelCount(slot: Slot): number;
+  announce(slots: readonly Slot[]): void;
+  sendRostersToNextOwner(slot: Slot, now: number): void;
+}
+
+export class SlotAnnouncements {
+  readonly #ports: SlotAnnouncementsPorts;
+  /** Slots whose next owner has yet to get the rosters. They come first. */
+  readonly #toPrepare = new Set<Slot>();
+  readonly #toAnnounce = new Set<Slot>();
+  /** The fewest slots of a step, so that all that wait have their turn in time. */
+  #slotsPerStep = 0;
+  #stepAt = 0;
+
+  constructor(ports: SlotAnnouncementsPorts) {
+    this.#ports = ports;
+  }
+
+  get isPreparing(): boolean {
+    return this.#toPrepare.size > 0;
+  }
+
+  prepare(slot: Slot): void {
+    this.#toPrepare.add(slot);
+  }
+
+  add(slot: Slot): void {
+    this.#toAnnounce.add(slot);
+  }
+
+  /** Call it when the slot is lost. Returns whether its next owner was still waiting for the rosters. */
+  delete(slot: Slot): boolean {
+    this.#toAnnounce.delete(slot);
+    return this.#toPrepare.delete(slot);
+  }
+
+  nextWakeAt(): number {
+    return this.#size > 0 ? this.#stepAt : Number.POSITIVE_INFINITY;
+  }
+
+  tick(now: number): void {
+    if (now < this.nextWakeAt()) return;
+    this.#stepAt = now + STEP_MS;
+    this.#slotsPerStep = Math.max(this.#slotsPerStep, (this.#size * STEP_MS) / PRESENCE_TIMES.announceAllMs);
+    const { isPreparing } = this;
+    const slots = this.#takeStep(isPreparing ? this.#toPrepare : this.#toAnnounce);
+    this.#ports.announce(slots);
+    if (isPreparing) for (const slot of slots) this.#ports.sendRostersToNextOwner(slot, now);
+    if (this.#size === 0) this.#slotsPerStep = 0;
+  }
+
+  #takeStep(queue: Set<Slot>): Slot[] {
+    const slots: Slot[] = [];
+    let channels = 0;
+    for (const slot of queue) {
+      queue.delete(slot);
+      channels += this.#ports.channelCount(slot);
+      if (slots.push(slot) >= this.#slotsPerStep && channels >= CHANNELS_PER_STEP) break;
+    }
+    return slots;
+  }
+
+  get #size(): number {
+    return this.#toPrepare.size + this.#toAnnounce.size;
+  }
+}

@@ -1,0 +1,24 @@
+/** Goes through a large collection in slices (slices.ts). */
+
+/** Visits that cost less than this in all make one step. */
+const STEP_COST = 20;
+
+/**
+ * Visits at most as many items as there are at the start, so it ends even if more are added all the time. `visit` returns the cost
+ * of one item.
+ */
+export function* visitInSteps<T>(
+  items: { readonly size: number; values(): Iterable<T> },
+  visit: (item: T) => number,
+): Generator<number, void> {
+  let left = items.size;
+  let cost = 0;
+  for (const item of items.values()) {
+    cost += visit(item);
+    if (--left === 0) break;
+    if (cost < STEP_COST) continue;
+    yield cost;
+    cost = 0;
+  }
+  if (cost > 0) yield cost;
+}
