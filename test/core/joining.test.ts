@@ -24,3 +24,20 @@ test('a joining node waits for every live member, also before it has adopted a t
   }
   t.true(handover.isPrepared);
 });
+
+test('a joining node that this one has not met yet does not count as a lost holder', (t) => {
+  const [self, joiner] = ['self', 'joiner'] as [NodeId, NodeId];
+  const copies = new Copies({ ...CHANNELS_DEFAULTS, copies: 1, acks: 1 }, { id: self, generation: 1 });
+  const tableOf = (...ids: NodeId[]) =>
+    buildTable(
+      { slots: 16, copies: 1, loadTolerance: 0 },
+      ids.map((id) => ({ id, weight: 1, zone: '', live: id === self })),
+    );
+  const lostSlots = () =>
+    Array.from({ length: 16 }, (_, slot) => slot).filter((slot) => copies.hasLostHolders(slot, []));
+  copies.adopt(tableOf(self), [copies.self], 0, 1);
+  copies.setNextTable(tableOf(joiner, self));
+  t.deepEqual(lostSlots(), []);
+  copies.adopt(tableOf(joiner, self), [copies.self], 0, 2);
+  t.is(lostSlots().length, 8);
+});

@@ -174,13 +174,16 @@ export class Copies {
   /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[]): boolean {
     const { copies } = this.#options;
+    // not from the next table, in which a joining node is not live either until this node has met it
+    const failed = new Set(this.#table?.members.filter(({ live }) => !live).map(({ id }) => id));
+    if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
     // while a whole cluster starts again, only the next table has all its members, and so names the former holders
-    return [this.#table, this.#nextTable].some((table) => {
-      const failed = new Set(table?.members.filter(({ live }) => !live).map(({ id }) => id));
-      if (failed.size < copies || logs.some(({ writer }) => writer !== null && failed.has(writer.node))) return false;
-      const holders = table!.orderOf(slot).slice(0, copies);
-      return holders.every((id) => failed.has(id));
-    });
+    const hasOnlyFailedHolders = (table: Table | null) =>
+      table
+        ?.orderOf(slot)
+        .slice(0, copies)
+        .every((id) => failed.has(id));
+    return [this.#table, this.#nextTable].some(hasOnlyFailedHolders);
   }
 
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
