@@ -41,8 +41,8 @@ export interface LifecyclePorts {
   isAdopted(): boolean;
   /** The last attempt to connect to this peer showed that it is not at its address. */
   isRefusing(peer: NodeId): boolean;
-  /** The next owners know who is present in their channels, so the app will not hear of those users again. */
-  isPresenceReady(): boolean;
+  /** The next owners must be sent who is present in their channels, or the app would hear of those users again. */
+  readonly presence: { readonly isPreparingNextOwners: boolean; readonly hasBacklog: boolean };
   /** Announces to the cluster that this node is now in this state. */
   announce(state: 'alive' | 'draining' | 'left', now: number): void;
   sessionCount(): number;
@@ -131,7 +131,7 @@ export class Lifecycle {
     }
     this.#handover.tick(now);
     this.#prepareDeadline = Math.max(this.#prepareDeadline, this.#handover.progressAt + LIFECYCLE_TIMES.prepareMs);
-    const isPrepared = this.#handover.isPrepared && this.#ports.isPresenceReady();
+    const isPrepared = this.#handover.isPrepared && !this.#ports.presence.hasBacklog;
     if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
   }
 
@@ -163,7 +163,7 @@ export class Lifecycle {
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
     const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
-    if (!(isCopied && areMovesDone && this.#ports.isPresenceReady()) && now < this.#drainDeadline) return;
+    if (!(isCopied && areMovesDone && !this.#ports.presence.isPreparingNextOwners) && now < this.#drainDeadline) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
   }

@@ -425,7 +425,7 @@ export class Parts {
         hurryTable: (now) => this.membership.hurryTable(now),
         isAdopted: () => this.#core.isTableShared(),
         isRefusing: (peer) => this.network.isRefusing(peer),
-        isPresenceReady: () => this.presence.isReadyForNextTable,
+        presence: this.presence,
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,
         closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),

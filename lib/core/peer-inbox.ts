@@ -27,8 +27,8 @@ export class PeerInbox {
 
   #onReplication(from: NodeId, m: ReplicationMessage, hasSameTable: boolean, now: number): void {
     const { membership, presence } = this.#parts;
-    // a joining node repeats its request, and does not take slots over before it has the answer
-    if (m.type === 'ask' && presence.isPreparingNextOwners && membership.get(from)?.record.state === 'joining') return;
+    // A joining node must have its rosters before it takes slots over. Until then its request is dropped, and it asks again.
+    if (m.type === 'ask' && membership.get(from)?.record.state === 'joining' && !presence.hasPrepared(from)) return;
     this.#parts.channels.onMessage(from, m, hasSameTable, now);
     if (m.type !== 'inventory') return;
     this.#parts.lostLogs.onInventory(from, m.slots, m.held);

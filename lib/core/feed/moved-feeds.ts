@@ -1,6 +1,6 @@
 /**
  * Finds the feeds whose channel has another owner after a change of the table: among a few feeds at once, and among many in slices.
- * A feed that has not had its turn is like one on a node that has yet to get the table. It gets nothing, and later misses nothing.
+ * A feed that has not had its turn is like one on a node that has yet to get the table. It misses no stored message.
  */
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';

@@ -22,9 +22,23 @@ export class Backlog {
     return this.#queue.length === 0;
   }
 
+  /** How many items were added so far, and how many are done. */
+  get added(): number {
+    return this.#queue.end;
+  }
+
+  get done(): number {
+    return this.#queue.first;
+  }
+
+  /** All that came before this time has been handled. Timeouts go by it, so that none overtakes an answer that waits here. */
+  handledUpTo(now: number): number {
+    return Math.min(now, this.#queue.peek()?.since ?? now);
+  }
+
   /** Slices do not keep up, so whoever adds work should do some at once. */
   isOverdue(now: number): boolean {
-    return now - (this.#queue.peek()?.since ?? now) > WAIT_MAX_MS;
+    return now - this.handledUpTo(now) > WAIT_MAX_MS;
   }
 
   /** `budget`: how much of the oldest work is done at once. The rest begins at the end of the turn. */

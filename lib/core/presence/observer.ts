@@ -23,10 +23,12 @@ const CHANNELS_PER_TICK = 200;
 export interface ObserverPorts extends PresencePorts {
   watch(reader: RosterReader, now: number): void;
   unwatch(reader: RosterReader): void;
+  /** See backlog.ts. */
+  handledUpTo(now: number): number;
   /** Asks for the channel's roster if this node has it from a former owner. */
   askIfMoved(channel: string, now: number): void;
-  /** Sends another node the roster of a channel that this node owns. */
-  sendRoster(to: NodeId, channel: string, now: number): void;
+  /** Sends another node the rosters of channels that this node owns, and their changes from then on. */
+  sendRosters(to: NodeId, channels: readonly string[], now: number): void;
   /** Whether a node has reported this subject to the roster of a channel that this node owns. */
   isReported(channel: string, subject: string): boolean;
 }
@@ -61,6 +63,8 @@ export class PresenceObserver {
   #nextIteration = '';
   #announceAt = 0;
   #repairAt = Number.POSITIVE_INFINITY;
+  /** If the repair is due but waits for the backlog, when to look again. */
+  #repairCheckAt = 0;
   #snapshotAt: number;
 
   constructor(ports: ObserverPorts, now: number) {
@@ -70,6 +74,11 @@ export class PresenceObserver {
 
   get isPreparing(): boolean {
     return this.#announcements.isPreparing || this.#ports.nextIteration() !== this.#nextIteration;
+  }
+
+  /** Whether this node has seen a table, present or next, that has the node. */
+  expects(node: NodeId): boolean {
+    return this.#expectedOwners.has(node);
   }
 
   addReceiver(onWaiting: () => void): EventQueue {
@@ -198,14 +207,19 @@ export class PresenceObserver {
 
   nextWakeAt(): number {
     if (this.#ports.nextIteration() !== this.#nextIteration) return 0;
-    let at = Math.min(this.#repairAt, this.#snapshotAt, this.#announcements.nextWakeAt());
+    let at = Math.min(
+      Math.max(this.#repairAt, this.#repairCheckAt),
+      this.#snapshotAt,
+      this.#announcements.nextWakeAt(),
+    );
     for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
     return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
   }
 
   tick(now: number): void {
     if (this.#ports.nextIteration() !== this.#nextIteration) this.#prepareNextOwners();
-    if (now >= this.#repairAt) this.#repair(now);
+    if (this.#ports.handledUpTo(now) >= this.#repairAt) this.#repair(now);
+    else if (now >= this.#repairAt) this.#repairCheckAt = now + PRESENCE_TIMES.batchMs;
     if (now >= this.#snapshotAt) {
       this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
       for (const queue of this.#queues) queue.addSnapshots(this.#served);
@@ -249,7 +263,7 @@ export class PresenceObserver {
   #sendRostersToNextOwner(slot: Slot, now: number): void {
     const owner = this.#ports.nextOwnerOf(slot);
     if (owner === undefined || owner === this.#ports.self) return;
-    for (const { channel } of this.#channelsOf(slot)) this.#ports.sendRoster(owner, channel, now);
+    this.#ports.sendRosters(owner, [...this.#namesIn([slot])], now);
   }
 
   #announceLater(slots: Iterable<Slot>): void {

@@ -36,6 +36,8 @@ export class ChannelPresence {
   /** Messages from this node to itself, handled in the next `tick` at the latest. */
   readonly #toSelf = new Deque<PresenceMessage>();
   readonly #backlog: Backlog;
+  /** The next owners have their rosters once the backlog has done this many items. */
+  #rostersSentAfter = 0;
   #isSendingDue = false;
   readonly #report: (budget: number) => void;
   /** The latest time that a caller has passed, for work that continues in slices. */
@@ -54,7 +56,7 @@ export class ChannelPresence {
     };
     this.#ports = { ...ports, send };
     this.#states = new ReaderStates(() => ports.wallNow());
-    this.#rosters = new Rosters(this.#ports);
+    this.#rosters = new Rosters(this.#ports, (now) => this.#backlog.handledUpTo(now));
     this.#queries = new PresenceQueries(this.#ports, this.#states);
     this.#views = new RosterViews(this.#ports, this.#queries);
     this.#backlog = new Backlog(ports.slices, () => this.#handleToSelf(this.#now()));
@@ -84,8 +86,9 @@ export class ChannelPresence {
       ...this.#ports,
       watch: (reader, at) => this.#views.watch(reader, ANY_LIST, at),
       unwatch: (reader) => this.#views.unwatch(reader),
+      handledUpTo: (at) => this.#backlog.handledUpTo(at),
       askIfMoved: (channel, at) => this.#views.askIfMoved(channel, at),
-      sendRoster: (to, channel, at) => this.#rosters.onWatch(to, { channel, version: '' }, at),
+      sendRosters: (to, channels, at) => this.#sendRosters(to, channels, at),
       isReported: (channel, subject) => this.#rosters.isReported(channel, subject),
     };
     this.#observer = new PresenceObserver(ports, now);
@@ -94,6 +97,13 @@ export class ChannelPresence {
     for (const channel of this.#ports.channelsRead()) this.#observeIfServed(channel, false, now);
     this.#handleToSelf(now);
     return feed;
+  }
+
+  /** In the backlog, because the end of an earlier link with that node may still wait there, and would end its watch. */
+  #sendRosters(to: NodeId, channels: readonly string[], now: number): void {
+    const items = channels.map((channel) => ({ channel, version: '' }));
+    this.#addToBacklog(this.#handleLater(to, { type: 'watch', items }, CHANNEL_COST * items.length), now);
+    this.#rostersSentAfter = this.#backlog.added;
   }
 
   /** A client has subscribed to the channel. Ignores hidden ones: the app itself, and polls that do not wait. */
@@ -162,7 +172,7 @@ export class ChannelPresence {
   // other nodes
 
   onMessage(from: NodeId, m: PresenceMessage, now: number): void {
-    // who asks this node for its readers waits only for a limited time
+    // these have timeouts that the backlog does not hold up
     if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer')
       return this.#handle(from, m, now);
     const cost = CHANNEL_COST * Math.max(1, 'items' in m ? m.items.length : 'channels' in m ? m.channels.length : 0);
@@ -215,12 +225,17 @@ export class ChannelPresence {
 
   /** The next owners have yet to get rosters from this node. */
   get isPreparingNextOwners(): boolean {
-    return this.#observer?.isPreparing ?? false;
+    return this.#observer?.isPreparing === true || this.#backlog.done < this.#rostersSentAfter;
   }
 
-  /** This node has sent the rosters that the next owners need, and has handled those that it has got. */
-  get isReadyForNextTable(): boolean {
-    return !this.isPreparingNextOwners && this.#backlog.isEmpty;
+  /** Whether a joining node has been sent the rosters of the slots that it will get from this one. */
+  hasPrepared(joiner: NodeId): boolean {
+    return !this.isPreparingNextOwners && (this.#observer?.expects(joiner) ?? true);
+  }
+
+  /** Messages from other nodes wait to be handled. */
+  get hasBacklog(): boolean {
+    return !this.#backlog.isEmpty;
   }
 
   beforeTable(): void {
@@ -291,7 +306,6 @@ export class ChannelPresence {
     });
   }
 
-  /** Timeouts are judged as of `dueAt`, because answers that have come since then are further back in the backlog. */
   *#sendDue(dueAt: number): Generator<number, void> {
     yield* this.#rosters.sendDue(dueAt);
     yield* this.#views.askAgain(dueAt, this.#now);

@@ -38,9 +38,7 @@ export class RosterViews {
     if (view === undefined) {
       view = new RosterView(reader.channel);
       this.#views.set(reader.channel, view);
-      // owners send their rosters to a joining node unasked
-      if (reader.isObserver && !this.#ports.hasJoined()) this.#unanswered.set(view, now + PRESENCE_TIMES.retryMs);
-      else this.#ask(view, now);
+      this.#ask(view, now);
     }
     this.askIfMoved(reader.channel, now);
     this.#unused.delete(view);
@@ -73,7 +71,7 @@ export class RosterViews {
     } else if (!view.onChanges(m)) this.#ask(view, now);
   }
 
-  /** Clients keep their list until the new owner has sent its roster. A node that only follows the channel waits for `follow`. */
+  /** Clients keep their list until the new owner has sent its roster. Without clients a view waits for `follow` or a renewal. */
   askNewOwners(now: () => number): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       const owner = this.#ownerOf(view);

@@ -28,6 +28,8 @@ const LIST_AGAIN_BELOW = 0.9;
 
 export interface RosterPorts {
   newVersion(): string;
+  /** See backlog.ts. */
+  handledUpTo(now: number): number;
   send(to: NodeId, message: PresenceMessage): void;
 }
 
@@ -132,7 +134,8 @@ export class Roster {
   }
 
   /** Sends changes that are due. Returns true if it must be called again later. */
-  sendDue(now: number): boolean {
+  sendDue(calledAt: number): boolean {
+    const now = this.#ports.handledUpTo(calledAt);
     this.#endLost(now);
     if (this.#version === '' && this.asked.size > 0 && now < this.#gatherUntil) return true;
     const hasSettled = now >= (this.asked.size === 0 ? this.#settledAt : this.#settledAtLatest);

@@ -16,18 +16,20 @@ export class Rosters {
   /** Random, so that versions of different owners differ. */
   readonly #versionPrefix: string;
   #lastVersion = 0;
-  readonly #rosterPorts: RosterPorts = {
-    newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
-    send: (to, message) => this.#ports.send(to, message),
-  };
+  readonly #rosterPorts: RosterPorts;
   /** When the table last changed. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
   /** The table has changed since the rosters of lost slots were last looked for. */
   #mayHaveLost = false;
   readonly #deleteLost: (budget: number) => void;
 
-  constructor(ports: PresencePorts) {
+  constructor(ports: PresencePorts, handledUpTo: RosterPorts['handledUpTo']) {
     this.#ports = ports;
+    this.#rosterPorts = {
+      newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
+      handledUpTo,
+      send: ports.send,
+    };
     this.#deleteLost = ports.slices.job(() => this.#deleteLostInSteps());
     this.#versionPrefix = ports.random.name(6);
   }
@@ -72,10 +74,10 @@ export class Rosters {
     this.#pending.add(roster);
   }
 
-  /** The node now has readers of the channel. */
+  /** The node now has readers of the channel. Its last report may be from an earlier link, and about to be dropped. */
   onInterest(from: NodeId, channel: string): void {
     const roster = this.#rosters.get(channel);
-    if (roster !== undefined) this.#ask(roster, [from]);
+    if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
   }
 
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {

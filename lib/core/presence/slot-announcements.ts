@@ -6,6 +6,8 @@ import type { Slot } from '../../wire/ids.js';
 import { PRESENCE_TIMES } from './times.js';
 
 const STEP_MS = 10;
+/** A late step is up to this many times as large. */
+const LATE_STEPS_MAX = 10;
 /** The slowest pace. It is faster if all slots would take longer than `announceAllMs`. */
 const CHANNELS_PER_STEP = 20;
 
@@ -20,7 +22,7 @@ export class SlotAnnouncements {
   /** Slots whose next owner has yet to get the rosters. They come first. */
   readonly #toPrepare = new Set<Slot>();
   readonly #toAnnounce = new Set<Slot>();
-  /** The fewest slots of a step, so that all that wait have their turn in time. */
+  /** The fewest slots of a step, so that all that wait have their turn in time; 0 between rounds. */
   #slotsPerStep = 0;
   #stepAt = 0;
 
@@ -52,22 +54,23 @@ export class SlotAnnouncements {
 
   tick(now: number): void {
     if (now < this.nextWakeAt()) return;
+    const steps = this.#slotsPerStep === 0 ? 1 : Math.min(LATE_STEPS_MAX, 1 + (now - this.#stepAt) / STEP_MS);
     this.#stepAt = now + STEP_MS;
     this.#slotsPerStep = Math.max(this.#slotsPerStep, (this.#size * STEP_MS) / PRESENCE_TIMES.announceAllMs);
     const { isPreparing } = this;
-    const slots = this.#takeStep(isPreparing ? this.#toPrepare : this.#toAnnounce);
+    const slots = this.#takeStep(isPreparing ? this.#toPrepare : this.#toAnnounce, steps * this.#slotsPerStep);
     this.#ports.announce(slots);
     if (isPreparing) for (const slot of slots) this.#ports.sendRostersToNextOwner(slot, now);
     if (this.#size === 0) this.#slotsPerStep = 0;
   }
 
-  #takeStep(queue: Set<Slot>): Slot[] {
+  #takeStep(queue: Set<Slot>, slotsMin: number): Slot[] {
     const slots: Slot[] = [];
     let channels = 0;
     for (const slot of queue) {
       queue.delete(slot);
       channels += this.#ports.channelCount(slot);
-      if (slots.push(slot) >= this.#slotsPerStep && channels >= CHANNELS_PER_STEP) break;
+      if (slots.push(slot) >= slotsMin && channels >= CHANNELS_PER_STEP) break;
     }
     return slots;
   }
