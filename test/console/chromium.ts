@@ -21,13 +21,16 @@ export const PHONE = { width: 390, height: 844 };
 
 /** Those of the elements that are not completely on the screen, without scrolling. */
 export function offScreen(page: Page, selector: string): Promise<string[]> {
-  return page.locator(selector).evaluateAll((elements) =>
-    elements
-      .filter((element) => {
-        const { top, right, bottom, left, width } = element.getBoundingClientRect();
-        return width === 0 || top < 0 || left < 0 || right > innerWidth || bottom > innerHeight;
-      })
-      .map((element) => element.outerHTML),
+  // finds and measures them in one task, because the page may replace its elements between two
+  return page.evaluate(
+    (wanted) =>
+      [...document.querySelectorAll(wanted)]
+        .filter((element) => {
+          const { top, right, bottom, left, width } = element.getBoundingClientRect();
+          return width === 0 || top < 0 || left < 0 || right > innerWidth || bottom > innerHeight;
+        })
+        .map((element) => element.outerHTML),
+    selector,
   );
 }
 
