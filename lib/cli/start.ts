@@ -6,7 +6,7 @@
 import cluster from 'node:cluster';
 import { isDeepStrictEqual } from 'node:util';
 import { missingSecurity, usesTokens } from '../config/complete.js';
-import type { NodeOptions } from '../config/options.js';
+import { type NodeOptions, OPTIONS } from '../config/options.js';
 import { resolveOptions } from '../config/resolve.js';
 import type { DrainProgress } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
@@ -160,9 +160,7 @@ class StartReporter {
     );
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
-    printLine(
-      `  add one   halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${options.cluster === 'default' ? '' : ` --cluster ${quoted(options.cluster)}`}`,
-    );
+    printLine(`  add one   halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${sharedFlagsOf(options)}`);
     printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}`);
     if (options.apiKey.length === 0 && usesTokens(options))
       note(
@@ -193,4 +191,10 @@ class StartReporter {
     else if (phase === 'left') note('  this node has left');
     else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
+}
+
+/** The flags that another node needs to be accepted by this one. */
+function sharedFlagsOf(options: NodeOptions): string {
+  const changed = OPTIONS.filter((spec) => spec.clusterWide && options[spec.key] !== spec.default);
+  return changed.map(({ name, key }) => ` --${name} ${quoted(String(options[key]))}`).join('');
 }

@@ -222,6 +222,14 @@ test.serial('a copied node key raises an alarm on stderr even without HALOD_LOG,
   t.true(events.some(({ event, message }) => event === 'warning' && /^ALARM: /.test(message)));
 });
 
+test.serial('the command to add a node has the options that all nodes must share', async (t) => {
+  const node = start(['start', '--port', '0', '--copies', '1', '--cluster', 'shop']);
+  const line = await node.line((text) => text.includes('add one'));
+  node.kill('SIGTERM');
+  await node.ended;
+  t.regex(line, /--seed \S+ --cluster shop --copies 1 --acks 1$/);
+});
+
 test.serial('a node with tokens but no API key says which calls need one', async (t) => {
   const node = start(['start', '--port', '0', '--token-secret', 'a secret of more than thirty-two bytes']);
   await node.line((line) => line.includes('serves'));
