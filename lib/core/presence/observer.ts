@@ -23,7 +23,7 @@ const CHANNELS_PER_TICK = 200;
 export interface ObserverPorts extends PresencePorts {
   watch(reader: RosterReader, now: number): void;
   unwatch(reader: RosterReader): void;
-  /** See backlog.ts. */
+  /** See presence-backlog.ts. */
   handledUpTo(now: number): number;
   /** Asks for the channel's roster if this node has it from a former owner. */
   askIfMoved(channel: string, now: number): void;

@@ -8,7 +8,7 @@ import type { Slices } from '../slices.js';
 /** A request that waited much longer would not renew its lease in time (`leaseMs` in times.ts). */
 const WAIT_MAX_MS = 5_000;
 
-export class Backlog {
+export class PresenceBacklog {
   readonly #queue = new Deque<{ readonly steps: Iterable<number, void>; readonly since: number }>();
   readonly #afterStep: () => void;
   readonly #run: (budget: number) => void;

@@ -9,12 +9,12 @@ import type { ResultCallback } from '../api.js';
 import { Deque } from '../memory/deque.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
-import { Backlog } from './backlog.js';
 import { isVisibleClient } from './census.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
 import type { PresencePorts } from './ports.js';
+import { PresenceBacklog } from './presence-backlog.js';
 import { PresenceQueries } from './presence-queries.js';
 import { ReaderStates } from './reader-states.js';
 import { ANY_LIST } from './roster-view.js';
@@ -35,7 +35,7 @@ export class ChannelPresence {
   readonly #toReport = new Set<LocalReaders>();
   /** Messages from this node to itself, handled in the next `tick` at the latest. */
   readonly #toSelf = new Deque<PresenceMessage>();
-  readonly #backlog: Backlog;
+  readonly #backlog: PresenceBacklog;
   /** The next owners have their rosters once the backlog has done this many items. */
   #rostersSentAfter = 0;
   #isSendingDue = false;
@@ -59,7 +59,7 @@ export class ChannelPresence {
     this.#rosters = new Rosters(this.#ports, (now) => this.#backlog.handledUpTo(now));
     this.#queries = new PresenceQueries(this.#ports, this.#states);
     this.#views = new RosterViews(this.#ports, this.#queries);
-    this.#backlog = new Backlog(ports.slices, () => this.#handleToSelf(this.#now()));
+    this.#backlog = new PresenceBacklog(ports.slices, () => this.#handleToSelf(this.#now()));
     this.#report = ports.slices.job(() => this.#reportAll());
     this.#renew = ports.slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
   }

@@ -28,7 +28,7 @@ const LIST_AGAIN_BELOW = 0.9;
 
 export interface RosterPorts {
   newVersion(): string;
-  /** See backlog.ts. */
+  /** See presence-backlog.ts. */
   handledUpTo(now: number): number;
   send(to: NodeId, message: PresenceMessage): void;
 }

@@ -102,7 +102,7 @@ export const OWNERSHIP_MUTANTS: readonly OwnershipMutant[] = [
   {
     name: 'a node becomes alive before the handover is complete',
     file: 'lifecycle',
-    find: 'if (this.#handover.isPrepared || now >= this.#prepareDeadline)',
+    find: 'if (isPrepared || now >= this.#prepareDeadline)',
     replace: 'if (true)',
     rule: 'alive only when prepared',
     scenarios: 'single',
