@@ -78,6 +78,23 @@ test('all nodes adopt the table within one trip after a node has joined, without
   t.deepEqual(cluster.nodes.map((node) => node.core.placement.listsAsLive(core.id)).slice(0, 8), Array(8).fill(true));
 });
 
+test('a node that hears of a joining node before it meets it also adopts the table within one trip', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  cluster.run(1_000);
+  const late = cluster.nodes[2]!;
+  const joiner = cluster.start({ seeds: [0] });
+  const { id, membership } = joiner.core;
+  cluster.cut(joiner, late);
+  cluster.runUntil(() => late.core.membership.get(id)?.met === false, 1_000);
+  cluster.heal();
+  cluster.runUntil(() => membership.get(id)!.state === 'alive', 10_000);
+  const planned = late.core.placement.nextTable;
+  cluster.run(2 * cluster.delayMs);
+  t.true(late.core.placement.listsAsLive(id));
+  t.is(late.core.placement.table, planned!);
+});
+
 test('no slot has two owners if the others adopt the table later than the node that joins, as earlier releases do', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3, { slots: SLOTS });

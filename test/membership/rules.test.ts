@@ -39,7 +39,8 @@ function isInPart(idHash: number, bits: number, prefix: number): boolean {
 }
 
 function emptyView(): MembershipView {
-  return new MembershipView({ onTransition: () => undefined, onTableChange: () => undefined });
+  const ignore = () => undefined;
+  return new MembershipView({ onTransition: ignore, onTableChange: ignore, onMetChange: ignore });
 }
 
 interface News {

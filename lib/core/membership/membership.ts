@@ -62,6 +62,9 @@ export class Membership {
         ports.onTransition?.(entry.id, from, to, entry.record, because);
       },
       onTableChange: (atOnce: boolean) => this.#tableSchedule.onChange(this.#now, atOnce),
+      onMetChange: () => {
+        this.#hasViewChanged = true;
+      },
     };
     this.#view = new MembershipView(events);
     const send = (to: NodeId, message: MembershipMessage) => this.#send(to, message);

@@ -78,6 +78,8 @@ export interface ViewEvents {
   onTransition(entry: MemberEntry, from: MemberState | undefined, to: MemberState, because: string): void;
   /** The members for the slot table changed. `atOnce`: a member with slots died or came back. */
   onTableChange(atOnce: boolean): void;
+  /** A member counts as met now, or no longer. For a joining one, that changes only the next table. */
+  onMetChange(): void;
 }
 
 export class MembershipView {
@@ -212,6 +214,7 @@ export class MembershipView {
 
   setMet(entry: MemberEntry, met: boolean): void {
     entry.met = met;
+    this.#events.onMetChange();
     if (entry.provisioned) this.#events.onTableChange(false);
   }
 
