@@ -99,7 +99,9 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
 /** The number of nodes that the cluster needs, the reason, and how much the change would move. */
 function formatWanted({ nodes, why, moves }: WantedNodes): string {
   const change =
-    moves === 0 ? '' : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (halod plan)`;
+    moves === 0
+      ? ''
+      : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (details: halod plan)`;
   return `${countOf(nodes, 'node')} wanted: ${escaped(why)}${change}`;
 }
 

@@ -29,7 +29,7 @@ function summary({ nodes, live, copies, uses }: Finding, nodesMin: number): stri
   if (nodes < live) return `${nodesText(nodes)} would have been enough for a while`;
   if (neededNodes(uses, copies).nodes > live) return `too much for ${nodesText(live)}, if it lasts`;
   const enough = Math.max(nodesMin, neededNodes(uses, copies, FILL_AFTER_SHRINKING).nodes);
-  return enough < live ? `${nodesText(enough)} would be enough, if it lasts` : 'the load fits';
+  return enough < live ? `the load fits, and ${nodesText(enough)} will do if it stays this low` : 'the load fits';
 }
 
 /** The resource with the highest use relative to its target, on average over the nodes. */
