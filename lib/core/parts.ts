@@ -306,7 +306,10 @@ export class Parts {
       owns: (slot) => this.channels.owns(slot),
       hasOldPeer: () => this.network.hasOldPeer,
       hasJustWoken: (now) => this.channels.hasJustWoken(now),
-      append: (request, now) => this.channels.append(request, now),
+      append: (request, now) => {
+        this.earlyInterests.onPublish(request.slot);
+        this.channels.append(request, now);
+      },
       nextHopTo: (owner) => this.network.nextHopTo(owner),
       forward: (to, forward) => this.network.forward(to, forward),
       answer: (...args) => this.network.answer(...args),

@@ -41,3 +41,37 @@ test('a request waits at most 200 ms for a table or for entries that do not come
   t.is(node.handledAt, 200);
   t.is(interests.nextWakeAt(), Number.POSITIVE_INFINITY);
 });
+
+test('of thousands of requests, those of a slot with new entries wait at most one turn', (t) => {
+  const slices = new Slices(() => undefined);
+  const handled: string[] = [];
+  let [isTakingOver, isReadable] = [true, true];
+  const interests = new EarlyInterests({
+    slices,
+    slotOf: Number,
+    isTakingOver: () => isTakingOver,
+    isOwnerNowOrNext: () => true,
+    isReadable: (channel) => channel !== '5000' || isReadable,
+    hurry: () => undefined,
+    handle: (_from, { channel }) => void handled.push(channel),
+  });
+  const request = (i: number) =>
+    interests.onInterest('b' as NodeId, { type: 'interest', channel: String(i), streamId: i, after: 'now' }, 0);
+  for (let i = 0; i < 4_000; i++) request(i);
+  interests.onPublish(3_999);
+  isTakingOver = false;
+  interests.recheck(1);
+  t.is(handled[0], '3999');
+  interests.onPublish(3_000);
+  t.false(handled.includes('3000'));
+  slices.run(2);
+  t.true(handled.includes('3000') && handled.length < 200);
+  isReadable = false;
+  request(5_000);
+  interests.recheck(3);
+  isReadable = true;
+  interests.recheck(4);
+  t.true(handled.includes('5000') && handled.length < 300);
+  slices.stop();
+  t.deepEqual([handled.length, new Set(handled).size], [4_001, 4_001]);
+});

@@ -40,15 +40,19 @@ export class EarlyInterests {
   readonly #ports: EarlyInterestsPorts;
   /** By slot, then by `keyOf`. */
   readonly #waiting = new Map<Slot, Map<string, Waiting>>();
+  /** Slots with a publish, or with a request that waits for more than the takeover. They go first: most others have nothing to deliver. */
+  readonly #busy = new Set<Slot>();
   #size = 0;
   #hasChanged = false;
   #recheckAt = 0;
   #calledAt = 0;
   readonly #release: (budget: number) => void;
+  readonly #releaseFirst: (budget: number) => void;
 
   constructor(ports: EarlyInterestsPorts) {
     this.#ports = ports;
     this.#release = ports.slices.job(() => this.#releaseAll());
+    this.#releaseFirst = ports.slices.job(() => this.#releaseBusy());
   }
 
   onInterest(from: NodeId, interest: Interest, now: number): void {
@@ -58,12 +62,20 @@ export class EarlyInterests {
     const ofSlot = this.#waiting.get(slot) ?? new Map();
     this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
+    if (!this.#ports.isTakingOver(slot)) this.#busy.add(slot);
     this.#ports.hurry(slot, now);
   }
 
   /** Links keep the order, so whatever waits is older than the peer's drop. */
   onDrop(from: NodeId, channel: string): void {
     if (this.#size > 0 && this.#waiting.get(this.#ports.slotOf(channel))?.delete(keyOf(from, channel))) this.#size--;
+  }
+
+  onPublish(slot: Slot): void {
+    if (this.#size === 0) return;
+    this.#busy.add(slot);
+    // in a slice, because a stream must not start while entries are being stored
+    if (!this.#ports.isTakingOver(slot)) this.#releaseFirst(0);
   }
 
   onPeerReset(peer: NodeId): void {
@@ -86,6 +98,7 @@ export class EarlyInterests {
   recheck(now: number): void {
     this.#calledAt = now;
     this.#hasChanged = true;
+    if (this.#busy.size > 0) this.#releaseFirst(STREAMS_AT_ONCE * STREAM_COST);
     if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * STREAM_COST);
   }
 
@@ -97,16 +110,27 @@ export class EarlyInterests {
     while (this.#hasChanged) {
       this.#hasChanged = false;
       for (const [slot, ofSlot] of this.#waiting) {
-        for (const waiting of ofSlot.values()) {
-          if (this.#ports.isTakingOver(slot)) break;
-          yield this.#releaseIfDue(slot, waiting, this.#now);
-        }
+        yield* this.#releaseSlot(slot);
         if (ofSlot.size === 0) this.#waiting.delete(slot);
         // a request may have come before the table that gave this node the slot
         else this.#ports.hurry(slot, this.#now);
-        yield WAITING_COST;
       }
     }
+  }
+
+  *#releaseBusy(): Generator<number, void> {
+    for (const slot of this.#busy) {
+      yield* this.#releaseSlot(slot);
+      if (!this.#ports.isTakingOver(slot) && !this.#waiting.get(slot)?.size) this.#busy.delete(slot);
+    }
+  }
+
+  *#releaseSlot(slot: Slot): Generator<number, void> {
+    for (const waiting of this.#waiting.get(slot)?.values() ?? []) {
+      if (this.#ports.isTakingOver(slot)) break;
+      yield this.#releaseIfDue(slot, waiting, this.#now);
+    }
+    yield WAITING_COST;
   }
 
   /** Returns the cost. */

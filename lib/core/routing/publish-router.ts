@@ -61,7 +61,7 @@ export interface PublishRouterPorts {
   hasJustWoken(now: number): boolean;
   /** Another node would drop or misread keys and edits. */
   hasOldPeer(): boolean;
-  append(request: EntryRequest, now: number): void;
+  append(request: EntryRequest & { readonly slot: Slot }, now: number): void;
   /** Sends the message to the current readers of the channel: to all, as its owner, or only to those on this node. */
   deliverEphemeral(message: Entry, isHereOnly: boolean, now: number): void;
 }
