@@ -35,10 +35,10 @@ test('a request that came before the table hurries its slot, and is handled once
   t.is(node.handledAt, 701);
 });
 
-test('a request waits at most 200 ms for a table or for entries that do not come', (t) => {
+test('a request waits at most 600 ms for a table or for entries that do not come', (t) => {
   const { node, interests, tickUntil } = requestAt(10);
   tickUntil(1_000);
-  t.is(node.handledAt, 200);
+  t.is(node.handledAt, 600);
   t.is(interests.nextWakeAt(), Number.POSITIVE_INFINITY);
 });
 

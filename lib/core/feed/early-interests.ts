@@ -10,8 +10,9 @@ export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
 /** Further ones are refused. */
 const WAITING_MAX = 100_000;
-/** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after one to two times this. */
-const WAIT_MS = 100;
+/** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after this time. */
+const WAIT_MS = 500;
+const RECHECK_MS = 100;
 /** Costs (../slices.ts) of finding that a slot or a request still waits, and of starting a stream. */
 const WAITING_COST = 0.2;
 const STREAM_COST = 15;
@@ -90,7 +91,7 @@ export class EarlyInterests {
 
   tick(now: number): void {
     if (now < this.#recheckAt) return;
-    this.#recheckAt = now + WAIT_MS;
+    this.#recheckAt = now + RECHECK_MS;
     this.recheck(now);
   }
 
