@@ -76,6 +76,6 @@ test('fewer nodes than copies are only called enough for the load alone', (t) =>
   cluster.startAll(3);
   cluster.run(2 * REPORT_INTERVAL_MS);
   const { why, load } = cluster.nodes[0]!.core.cluster().wanted;
-  t.regex(why, /^the load fits/);
+  t.regex(why, /^the load fits:/);
   t.regex(load.why, /^the load fits, and 1 node will do/);
 });
