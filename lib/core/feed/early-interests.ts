@@ -73,7 +73,7 @@ export class EarlyInterests {
   }
 
   onPublish(slot: Slot): void {
-    if (this.#size === 0) return;
+    if (this.#size === 0 || !this.#mayHaveWaiting(slot)) return;
     this.#busy.add(slot);
     // in a slice, because a stream must not start while entries are being stored
     if (!this.#ports.isTakingOver(slot)) this.#releaseFirst(0);
@@ -122,8 +122,13 @@ export class EarlyInterests {
   *#releaseBusy(): Generator<number, void> {
     for (const slot of this.#busy) {
       yield* this.#releaseSlot(slot);
-      if (!this.#ports.isTakingOver(slot) && !this.#waiting.get(slot)?.size) this.#busy.delete(slot);
+      if (!this.#mayHaveWaiting(slot)) this.#busy.delete(slot);
     }
+  }
+
+  /** Requests wait in the slot, or would if they came now. */
+  #mayHaveWaiting(slot: Slot): boolean {
+    return this.#ports.isTakingOver(slot) || (this.#waiting.get(slot)?.size ?? 0) > 0;
   }
 
   *#releaseSlot(slot: Slot): Generator<number, void> {
