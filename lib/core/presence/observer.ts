@@ -103,9 +103,10 @@ export class PresenceObserver {
   onFollow({ channels, unconfirmed = [] }: Follow, now: number): void {
     const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
-      const observed = this.#find(channel) ?? this.#follow(channel, true, now);
+      const known = this.#find(channel);
+      if (known !== undefined) this.#ports.askIfMoved(channel, now);
+      const observed = known ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
-      this.#ports.askIfMoved(channel, now);
       const earlier = this.#doubts.get(observed);
       // a former owner that still asks cannot know what the app has accepted from this node
       if (this.#served.has(observed.slot)) this.#repairSoon(now);

@@ -14,8 +14,8 @@ export class RosterViews {
   readonly #ports: PresencePorts;
   readonly #queries: PresenceQueries;
   readonly #views = new Map<string, RosterView>();
-  /** Views whose owner has not answered, and when to ask the owner again. */
-  readonly #unanswered = new Map<RosterView, number>();
+  /** Views whose owner has not answered, when to ask the owner again, and how long the wait until then is. */
+  readonly #unanswered = new Map<RosterView, { readonly askAgainAt: number; readonly waitMs: number }>();
   /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
   readonly #unused = new Set<RosterView>();
 
@@ -34,15 +34,12 @@ export class RosterViews {
 
   /** `knownVersion`: of the list that the client already has; '' for none. */
   watch(reader: RosterReader, knownVersion: string, now: number): void {
-    let view = this.#views.get(reader.channel);
-    if (view === undefined) {
-      view = new RosterView(reader.channel);
-      this.#views.set(reader.channel, view);
-      this.#ask(view, now);
-    }
-    this.askIfMoved(reader.channel, now);
+    const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel);
+    this.#views.set(reader.channel, view);
     this.#unused.delete(view);
     view.add(reader, knownVersion);
+    if (view.owner === undefined && !this.#unanswered.has(view)) this.#ask(view, now);
+    else this.askIfMoved(reader.channel, now);
     this.#askNodesIfNeeded(view, now);
   }
 
@@ -75,7 +72,7 @@ export class RosterViews {
   askNewOwners(now: () => number): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       const owner = this.#ownerOf(view);
-      if (owner === view.owner || (owner !== this.#ports.self && !view.hasClients)) return CHECK_COST;
+      if (owner === view.owner || this.#onlyFollows(view, owner)) return CHECK_COST;
       this.#ask(view, now());
       return CHANNEL_COST;
     });
@@ -92,12 +89,12 @@ export class RosterViews {
     if (view !== undefined && this.#unanswered.has(view)) this.#ask(view, now);
   }
 
-  /** Repeats the requests that were unanswered for too long at `dueAt`. */
+  /** Repeats the requests that were unanswered for too long at `dueAt`. The waits double, because the owner may just be busy. */
   askAgain(dueAt: number, now: () => number): Iterable<number, void> {
     const unanswered = this.#unanswered;
-    return visitInSteps({ size: unanswered.size, values: () => unanswered.entries() }, ([view, askAgainAt]) => {
-      if (dueAt < askAgainAt) return CHECK_COST;
-      this.#ask(view, now());
+    return visitInSteps({ size: unanswered.size, values: () => unanswered.entries() }, ([view, request]) => {
+      if (dueAt < request.askAgainAt) return CHECK_COST;
+      this.#ask(view, now(), Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
       return CHANNEL_COST;
     });
   }
@@ -125,9 +122,16 @@ export class RosterViews {
     return this.#ports.ownerOf(this.#ports.slotOf(view.channel));
   }
 
-  #ask(view: RosterView, now: number): void {
-    this.#unanswered.set(view, now + PRESENCE_TIMES.retryMs);
+  /** Neither a client nor the app waits for the roster. */
+  #onlyFollows(view: RosterView, owner: NodeId | undefined): boolean {
+    return owner !== this.#ports.self && !view.hasClients;
+  }
+
+  #ask(view: RosterView, now: number, waitMs: number = PRESENCE_TIMES.retryMs): void {
     const owner = this.#ownerOf(view);
+    // a follower asks again with the owner's next `follow`, or its repeats would keep a busy new owner from ever answering
+    if (this.#onlyFollows(view, owner)) this.#unanswered.delete(view);
+    else this.#unanswered.set(view, { askAgainAt: now + waitMs, waitMs });
     const { channel } = view;
     // without a version the owner sends the whole roster
     if (owner !== undefined) this.#ports.send(owner, { type: 'watch', items: [{ channel, version: '' }] });

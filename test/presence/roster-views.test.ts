@@ -1,0 +1,28 @@
+/** How often a node asks an owner that does not answer. A new owner may need seconds to get through its requests. */
+import test from 'ava';
+import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import type { PresenceQueries } from '../../lib/core/presence/presence-queries.js';
+import { RosterViews } from '../../lib/core/presence/roster-views.js';
+
+/** Returns the times of the requests in the first 20 s. `alsoAt` runs every 50 ms. */
+function requestTimes(isObserver: boolean, alsoAt = (_views: RosterViews, _now: number): void => {}): number[] {
+  const times: number[] = [];
+  let now = 0;
+  const ports = { self: 'me', slotOf: () => 0, ownerOf: () => 'owner', send: () => void times.push(now) };
+  const views = new RosterViews(ports as unknown as PresencePorts, {} as PresenceQueries);
+  views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '', now);
+  for (now = 50; now <= 20_000; now += 50) {
+    Array.from(views.askAgain(now, () => now));
+    alsoAt(views, now);
+  }
+  return times;
+}
+
+test('a request for a client is repeated after ever longer waits', (t) => {
+  t.deepEqual(requestTimes(false), [0, 500, 1_500, 3_500, 7_500, 12_500, 17_500]);
+});
+
+test('a node that only follows a channel asks again when it is asked to follow', (t) => {
+  const followAt6s = (views: RosterViews, now: number) => void (now === 6_000 && views.askIfMoved('room', now));
+  t.deepEqual(requestTimes(true, followAt6s), [0, 6_000]);
+});
