@@ -59,7 +59,7 @@ test('after a join only the sessions whose home is the new node are moved, at th
   t.true(moved().every((s) => s.sink.ofType('move')[0]!.url === newNode.url));
 });
 
-test('a node that is too busy grants a quarter of its rate of moves, and all of it again once it has time', (t) => {
+test('a node that is too busy grants few moves, and its whole rate again once it has time', (t) => {
   const cluster = new TestCluster();
   const old = cluster.start({ sessionsPerSecond: 100_000 });
   const sinks = Array.from({ length: 4_000 }, (_, i) => cluster.connect(old, `u${i}`).sink);
@@ -75,7 +75,7 @@ test('a node that is too busy grants a quarter of its rate of moves, and all of 
   cluster.runUntil(() => cluster.agreed(2), 10_000);
   cluster.run(1_000);
   // a tenth of the rate is left for new clients
-  t.is(movedInASecond(), 90);
+  t.is(movedInASecond(), 36);
   busy = 0.5;
   cluster.run(1_000);
   t.is(movedInASecond(), 360);

@@ -37,9 +37,10 @@ const MOVE_COST = 25;
 
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
- * hardly ever idle since its last grants, it grants half as many moves, down to this share of its rate. If not, twice as many.
+ * hardly ever idle since its last grants, it grants half as many moves. If not, twice as many. It accepts one connection per turn,
+ * and a new node that has to wait for a core was seen to manage 50 a second.
  */
-const PACE = { busyAbove: 0.9, min: 1 / 4 } as const;
+const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
 export interface SessionMovesPorts {
   readonly random: Random;
@@ -64,8 +65,8 @@ export class SessionMoves {
   #needsScan = false;
   #isScanning = false;
   #nextRoundAt = 0;
-  /** The share of `perSecond` that the last round granted. */
-  #pace: number = PACE.min;
+  /** Moves per second, at the most, in the last round. */
+  #pace = 0;
   /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
   #fraction = 0;
   /** Since when this node has had more than its share of the clients, with no move under way. */
@@ -237,7 +238,7 @@ export class SessionMoves {
     }
     if (total === 0) return;
     // nine tenths, as for the admission in sessions.ts, because sessions that move here use it too
-    const moves = this.#fraction + (this.perSecond * this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
+    const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
     this.#fraction = moves % 1;
     // new sessions that already wait come first
     const budget = Math.max(0, Math.floor(moves) - this.#ports.admissionQueueLength());
@@ -251,8 +252,10 @@ export class SessionMoves {
   #adjustPace(): number {
     const busy = this.#ports.busyShare?.();
     // the clients that a leaving node has not moved by its deadline would all come at once
-    if (busy === undefined || [...this.#requests.keys()].some((id) => this.#ports.isPeerLeaving(id))) return 1;
-    this.#pace = busy > PACE.busyAbove ? Math.max(PACE.min, this.#pace / 2) : Math.min(1, this.#pace * 2);
+    if (busy === undefined || [...this.#requests.keys()].some((id) => this.#ports.isPeerLeaving(id)))
+      return this.perSecond;
+    const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;
+    this.#pace = Math.min(this.perSecond, Math.max(PACE.perSecondMin, pace));
     return this.#pace;
   }
 }

@@ -8,7 +8,7 @@ import { mean } from '../../../harness/stats.js';
 import type { ScaleBed } from '../bed.js';
 import type { Outcome, ScaleCase } from '../case.js';
 import { Room } from '../room.js';
-import { eventsOptions } from './events.js';
+import { disconnectCount, eventsOptions } from './events.js';
 
 const OFF_SHARE_MAX_PERCENT = 10;
 const PUBLISH_PAUSE_MS = 1_000;
@@ -44,6 +44,12 @@ export const followedUsers: ScaleCase = {
   name: 'followed-users',
   title: 'The same while the app follows who is online',
   options: eventsOptions,
+  async run(bed, size) {
+    const before = disconnectCount();
+    const outcome = await join(bed, await Room.fill(bed, size, 'users'), size);
+    const gone = { name: 'users that were taken for gone', value: disconnectCount() - before, goalMax: 0 };
+    return { ...outcome, figures: [...outcome.figures, gone] };
+  },
 };
 
 async function join(bed: ScaleBed, room: Room, size: number): Promise<Required<Outcome>> {
