@@ -78,6 +78,12 @@ export class EventQueue {
     if (this.#slotsToSnapshot.size > 0) this.#ports.onWaiting();
   }
 
+  /** The slots of the events that the receiver has not accepted. */
+  slots(): Set<Slot> {
+    const events = [...this.#waiting, ...this.#refused.keys(), ...this.#batches.flatMap((batch) => batch.events)];
+    return new Set(events.map(({ slot }) => slot));
+  }
+
   hasEventsOf(channel: string): boolean {
     return this.#unconfirmed.has(channel);
   }

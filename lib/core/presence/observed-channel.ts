@@ -5,8 +5,11 @@ import { OCCUPANCY } from '../../wire/presence.js';
 import type { RosterReader } from './roster-view.js';
 import type { PresenceEvent } from './types.js';
 
-/** The user has joined or left, or with `OCCUPANCY` the first or last reader. `isInFirstList`: that may have been long ago. */
-export type OnChange = (channel: ObservedChannel, member: PresentMember, isInFirstList: boolean) => void;
+export interface ChannelListener {
+  beforeChange(channel: ObservedChannel): void;
+  /** The user has joined or left, or with `OCCUPANCY` the first or last reader. `isInFirstList`: that may have been long ago. */
+  onChange(channel: ObservedChannel, member: PresentMember, isInFirstList: boolean): void;
+}
 
 export class ObservedChannel implements RosterReader {
   readonly channel: string;
@@ -15,18 +18,18 @@ export class ObservedChannel implements RosterReader {
   readonly session = this;
   /** If another node owns the channel, this one follows it until then, unless the owner asks again. */
   followedUntil = 0;
-  readonly #onChange: OnChange;
+  readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;
   #list: 'none' | 'incomplete' | 'complete' = 'none';
   /** The users in the first list were there before the app asked for events. */
   readonly #beginsSilently: boolean;
 
-  constructor(channel: string, slot: Slot, beginsSilently: boolean, onChange: OnChange) {
+  constructor(channel: string, slot: Slot, beginsSilently: boolean, listener: ChannelListener) {
     this.channel = channel;
     this.slot = slot;
     this.#beginsSilently = beginsSilently;
-    this.#onChange = onChange;
+    this.#listener = listener;
   }
 
   get isObserver(): boolean {
@@ -76,6 +79,7 @@ export class ObservedChannel implements RosterReader {
   }
 
   #apply(present: readonly PresentMember[], left: readonly string[], readers: number): void {
+    this.#listener.beforeChange(this);
     const wasOccupied = this.#isOccupied;
     this.#isOccupied = readers > 0;
     if (this.#isOccupied && !wasOccupied) this.#report({ user: OCCUPANCY });
@@ -93,6 +97,6 @@ export class ObservedChannel implements RosterReader {
 
   #report(member: PresentMember): void {
     const isInFirstList = this.#list === 'none';
-    if (!(isInFirstList && this.#beginsSilently)) this.#onChange(this, member, isInFirstList);
+    if (!(isInFirstList && this.#beginsSilently)) this.#listener.onChange(this, member, isInFirstList);
   }
 }

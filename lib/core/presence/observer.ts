@@ -7,7 +7,8 @@ import type { PresentMember } from '../../wire/client.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { OCCUPANCY, type PresenceMessage } from '../../wire/presence.js';
 import { EventQueue } from './event-queue.js';
-import { ObservedChannel, type OnChange } from './observed-channel.js';
+import { LostSlots, type Told } from './lost-slots.js';
+import { type ChannelListener, ObservedChannel } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
 import { SlotAnnouncements } from './slot-announcements.js';
@@ -15,7 +16,6 @@ import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
 import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
-type Told = Extract<PresenceMessage, { type: 'told' }>;
 
 /** Further channels are announced in the next tick. */
 const CHANNELS_PER_TICK = 200;
@@ -51,13 +51,7 @@ export class PresenceObserver {
   #takingOver = new Set<Slot>();
   /** Slots for which another node has spoken since the last repair. */
   readonly #toRepair = new Set<Slot>();
-  /**
-   * Messages for the owners of lost slots. They wait for the repair, because the table may change several times. `prepared`: the
-   * node that needs none, because it has followed the slot.
-   */
-  readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId }[] = [];
-  /** Those that were sent a moment ago, and may get lost with their link. */
-  #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
+  readonly #lost: LostSlots;
   /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
   #expectedOwners = new Set<NodeId>();
   #nextIteration = '';
@@ -69,6 +63,7 @@ export class PresenceObserver {
 
   constructor(ports: ObserverPorts, now: number) {
     this.#ports = ports;
+    this.#lost = new LostSlots({ ...ports, giveUp: (slot, at) => this.#giveUp(slot, at) });
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
   }
 
@@ -103,13 +98,15 @@ export class PresenceObserver {
   onFollow({ channels, unconfirmed = [] }: Follow, now: number): void {
     const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
-      const known = this.#find(channel);
+      const slot = this.#ports.slotOf(channel);
+      this.#lost.giveUpIfLost(slot);
+      const known = this.#slots.get(slot)?.get(channel);
       if (known !== undefined) this.#ports.askIfMoved(channel, now);
       const observed = known ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
       const earlier = this.#doubts.get(observed);
       // a former owner that still asks cannot know what the app has accepted from this node
-      if (this.#served.has(observed.slot)) this.#repairSoon(now);
+      if (this.#served.has(slot)) this.#repairSoon(now);
       else this.#doubts.delete(observed);
       for (const user of subjectsByChannel.get(channel) ?? []) this.#doubt(observed, earlier?.get(user) ?? { user });
     }
@@ -117,6 +114,7 @@ export class PresenceObserver {
 
   /** From another owner of the slot, whom this node has not followed. Where their lists differ, the app may believe either. */
   onTold({ slot, channels }: Told, now: number): void {
+    this.#lost.giveUpIfLost(slot);
     for (const { channel, unconfirmed } of channels) {
       const observed = this.#find(channel) ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
@@ -133,14 +131,13 @@ export class PresenceObserver {
   }
 
   onPeerReset(peer: NodeId, now: number): void {
-    for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push({ told });
-    this.#handedOver = this.#handedOver.filter(({ to }) => to !== peer);
-    if (this.#toHandOver.length > 0) this.#repairSoon(now);
+    if (this.#lost.onPeerReset(peer)) this.#repairSoon(now);
   }
 
   /** This node has taken these slots over. Returns the channels that it follows in them. */
   onServed(slots: readonly Slot[], now: number): Iterable<string> {
     for (const slot of slots) {
+      this.#lost.giveUpIfLost(slot);
       this.#served.add(slot);
       this.#takingOver.delete(slot);
       this.#toRepair.add(slot);
@@ -155,13 +152,15 @@ export class PresenceObserver {
   }
 
   onTable(now: number): void {
+    this.#lost.giveUpAll();
     const before = this.#served;
     this.#served = new Set(this.#ports.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
     // only a node that serves a slot prepares its next owner, and the last one that did may be dead
-    for (const slot of this.#takingOver)
-      if (!this.#owns(slot)) this.#toHandOver.push({ told: this.#giveUp(slot, now) });
+    for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, false, now);
+    // their events must not reach the app after those of the new owner
+    for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
     this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
     this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
@@ -178,20 +177,16 @@ export class PresenceObserver {
   }
 
   #onSlotLost(slot: Slot, now: number): void {
-    const told = this.#giveUp(slot, now);
     const owner = this.#ports.ownerOf(slot);
-    const isPrepared = !this.#announcements.delete(slot) && this.#expectedOwners.has(owner!);
-    if (owner === undefined) return;
-    if (!isPrepared) return void this.#toHandOver.push({ told });
-    if (told.channels.length > 0) this.#toHandOver.push({ told, prepared: owner });
-    // the last `follow` may be older than the last events
-    for (const { channel, unconfirmed: subjects } of told.channels) {
-      if (subjects.length > 0)
-        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
-    }
+    this.#lose(slot, !this.#announcements.delete(slot) && this.#expectedOwners.has(owner!), now);
   }
 
-  /** Emits no more events of the slot, and returns what the app knows of it. */
+  #lose(slot: Slot, isPrepared: boolean, now: number): void {
+    this.#lost.add(slot, isPrepared, now);
+    // that needs the slot's rosters, which are about to be deleted
+    if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
+  }
+
   #giveUp(slot: Slot, now: number): Told {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
       const unconfirmed = this.#doubtsForNextOwner(observed);
@@ -232,9 +227,10 @@ export class PresenceObserver {
 
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
   *renew(now: number): Generator<number, void> {
-    this.#handedOver = this.#handedOver.filter(({ until }) => now < until);
+    this.#lost.expire(now);
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
+        this.#lost.giveUpIfLost(slot);
         const owns = this.#served.has(slot);
         if (owns ? !this.#isNeeded(observed) : now >= observed.followedUntil) {
           channels.delete(channel);
@@ -308,12 +304,7 @@ export class PresenceObserver {
   /** The table is stable and the rosters have settled. Tells the app again whatever it may have missed. */
   #repair(now: number): void {
     this.#repairAt = Number.POSITIVE_INFINITY;
-    for (const { told, prepared } of this.#toHandOver.splice(0)) {
-      const to = this.#ports.ownerOf(told.slot) ?? this.#ports.self;
-      if (to === prepared) continue;
-      this.#ports.send(to, told);
-      this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
-    }
+    this.#lost.handOver(now);
     for (const [observed, doubts] of this.#doubts) {
       if (!this.#served.has(observed.slot)) continue;
       if (observed.hasCompleteList)
@@ -327,10 +318,13 @@ export class PresenceObserver {
 
   // events
 
-  readonly #onChange: OnChange = (observed, member, isInFirstList) => {
-    if (this.#served.has(observed.slot)) this.#tell(observed, member);
-    // until the owner says that the app has accepted the event
-    else if (!isInFirstList) this.#doubt(observed, member);
+  readonly #listener: ChannelListener = {
+    beforeChange: ({ slot }) => void this.#lost.giveUpIfLost(slot),
+    onChange: (observed, member, isInFirstList) => {
+      if (this.#served.has(observed.slot)) this.#tell(observed, member);
+      // until the owner says that the app has accepted the event
+      else if (!isInFirstList) this.#doubt(observed, member);
+    },
   };
 
   #tell(observed: ObservedChannel, member: PresentMember): void {
@@ -391,7 +385,7 @@ export class PresenceObserver {
 
   #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {
     const slot = this.#ports.slotOf(channel);
-    const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#onChange);
+    const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
     this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
     if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
     this.#ports.watch(observed, now);

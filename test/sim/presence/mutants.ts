@@ -98,7 +98,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   },
   {
     name: 'after a partition, the owner does not learn what the other side has told the app',
-    file: 'core/presence/observer',
+    file: 'core/presence/lost-slots',
     find: 'if (!isPrepared)',
     replace: 'if (false)',
     rule: 'wrong picture',

@@ -1,0 +1,95 @@
+/**
+ * Passes on what the app knows of the slots that this node has lost. That is noted in slices, since a node may lose 100,000 channels.
+ * A slot that is about to change has its turn at once, so the note is always of the moment at which the slot was lost.
+ */
+import type { NodeId, Slot } from '../../wire/ids.js';
+import type { PresenceMessage } from '../../wire/presence.js';
+import type { PresencePorts } from './ports.js';
+import { CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+
+export type Told = Extract<PresenceMessage, { type: 'told' }>;
+
+export interface LostSlotsPorts extends Pick<PresencePorts, 'self' | 'slices' | 'send' | 'ownerOf'> {
+  /** Emits no more events of the slot, and returns what the app knows of it. */
+  giveUp(slot: Slot, now: number): Told;
+}
+
+interface Loss {
+  readonly at: number;
+  readonly owner: NodeId | undefined;
+  /** The new owner has followed the slot. */
+  readonly isPrepared: boolean;
+}
+
+export class LostSlots {
+  readonly #ports: LostSlotsPorts;
+  readonly #toGiveUp = new Map<Slot, Loss>();
+  /**
+   * Messages for the new owners. They wait for the repair, because the table may change several times. `prepared`: the node that
+   * needs none, because it has followed the slot.
+   */
+  readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId }[] = [];
+  /** Those that were sent a moment ago, and may get lost with their link. */
+  #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
+  readonly #giveUpRest: () => void;
+
+  constructor(ports: LostSlotsPorts) {
+    this.#ports = ports;
+    this.#giveUpRest = ports.slices.job(() => this.#giveUpInSteps());
+  }
+
+  add(slot: Slot, isPrepared: boolean, now: number): void {
+    this.#toGiveUp.set(slot, { at: now, owner: this.#ports.ownerOf(slot), isPrepared });
+    this.#giveUpRest();
+  }
+
+  /** Call it before anything in the slot changes. Returns the cost. */
+  giveUpIfLost(slot: Slot): number {
+    const loss = this.#toGiveUp.get(slot);
+    if (loss === undefined) return 0;
+    this.#toGiveUp.delete(slot);
+    const told = this.#ports.giveUp(slot, loss.at);
+    if (loss.owner !== undefined) this.#passOn(told, loss.owner, loss.isPrepared);
+    return CHECK_COST + RENEWAL_COST * told.channels.length;
+  }
+
+  giveUpAll(): void {
+    for (const slot of this.#toGiveUp.keys()) this.giveUpIfLost(slot);
+  }
+
+  /** Returns whether `handOver` has something to send. */
+  onPeerReset(peer: NodeId): boolean {
+    for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push({ told });
+    this.#handedOver = this.#handedOver.filter(({ to }) => to !== peer);
+    return this.#toHandOver.length > 0;
+  }
+
+  /** Call it when the table is stable. */
+  handOver(now: number): void {
+    this.giveUpAll();
+    for (const { told, prepared } of this.#toHandOver.splice(0)) {
+      const to = this.#ports.ownerOf(told.slot) ?? this.#ports.self;
+      if (to === prepared) continue;
+      this.#ports.send(to, told);
+      this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
+    }
+  }
+
+  expire(now: number): void {
+    this.#handedOver = this.#handedOver.filter(({ until }) => now < until);
+  }
+
+  *#giveUpInSteps(): Generator<number, void> {
+    for (const slot of this.#toGiveUp.keys()) yield this.giveUpIfLost(slot);
+  }
+
+  #passOn(told: Told, owner: NodeId, isPrepared: boolean): void {
+    if (!isPrepared) return void this.#toHandOver.push({ told });
+    if (told.channels.length > 0) this.#toHandOver.push({ told, prepared: owner });
+    // the last `follow` may be older than the last events
+    for (const { channel, unconfirmed: subjects } of told.channels) {
+      if (subjects.length > 0)
+        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
+    }
+  }
+}
