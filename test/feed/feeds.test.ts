@@ -119,6 +119,16 @@ function startStream(harness: FeedHarness, position: string, now: number): void 
   harness.feeds.onMessage(OWNER, { type: 'feed-start', channel: 'c', streamId, position, recovered: true }, now);
 }
 
+/** Runs slices until no work is left. Returns what `take` has returned before the first, and after each. */
+function takePerTurn(harness: FeedHarness, take: () => number): number[] {
+  const perTurn = [take()];
+  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
+    harness.slices.run(0);
+    perTurn.push(take());
+  }
+  return perTurn;
+}
+
 test('a reader that starts now gets the messages committed afterwards', (t) => {
   const harness = new FeedHarness();
   harness.stored.push(entry(A, 1));
@@ -216,11 +226,7 @@ test('many feeds look for their new owner in slices', (t) => {
   harness.owner = OWNER;
   harness.feeds.onTable(0);
   harness.feeds.tick(0);
-  const perTurn = [harness.sent.splice(0).length];
-  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
-    harness.slices.run(0);
-    perTurn.push(harness.sent.splice(0).length);
-  }
+  const perTurn = takePerTurn(harness, () => harness.sent.splice(0).length);
   t.is(
     perTurn.reduce((sum, count) => sum + count),
     5_000,
@@ -494,11 +500,7 @@ function loseManyChannels() {
 test('the streams of many lost channels are ended in slices, each once', (t) => {
   const { harness } = loseManyChannels();
   const takeEnded = () => harness.sent.splice(0).filter(({ message }) => message.type === 'feed-end').length;
-  const perTurn = [takeEnded()];
-  for (let turn = 0; harness.slices.hasWork && turn < 1_000; turn++) {
-    harness.slices.run(0);
-    perTurn.push(takeEnded());
-  }
+  const perTurn = takePerTurn(harness, takeEnded);
   t.deepEqual([perTurn.reduce((sum, count) => sum + count), harness.feeds.size], [5_000, 1]);
   t.true(Math.max(...perTurn) <= 500, `${Math.max(...perTurn)} in one turn`);
 });
@@ -524,4 +526,58 @@ test('a reader misses nothing if its channel comes back before its feed has had 
   harness.commit(entry(B, 2));
   harness.feeds.tick(0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
+});
+
+/** Opens 5,000 streams from the owner, and last that of the channel `c`, which starts after entry 7. */
+function readManyChannels(): { harness: FeedHarness; reader: TestReader; streamId: number } {
+  const harness = new FeedHarness();
+  harness.owner = OWNER;
+  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+  const reader = new TestReader('c', 'now');
+  harness.feeds.attach(reader, 0);
+  startStream(harness, '1~AAAAAAAA.7', 0);
+  return { harness, reader, streamId: harness.lastSent('interest').streamId };
+}
+
+test('the streams of a broken link are found in slices, and each is requested again once', (t) => {
+  const { harness } = readManyChannels();
+  harness.sent.length = 0;
+  harness.feeds.onPeerReset(OWNER, 0);
+  t.true(harness.slices.hasWork);
+  // a link that opens counts as a reset too
+  harness.feeds.onPeerReset(OWNER, 0);
+  for (let turn = 0; turn < 100; turn++) {
+    harness.feeds.tick(0);
+    harness.slices.run(0);
+  }
+  t.deepEqual(new Set(harness.sent.map(({ message }) => message.type)), new Set(['interest']));
+  t.is(harness.sent.length, 5_001);
+});
+
+test('a feed whose link has broken takes nothing more from its stream, even before it has had its turn', (t) => {
+  const { harness, reader, streamId } = readManyChannels();
+  harness.feeds.onPeerReset(OWNER, 0);
+  harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId, position: '1~AAAAAAAA.9' }, 0);
+  harness.feeds.onReceived('c', 0);
+  t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered']);
+  t.like(harness.lastSent('interest'), { channel: 'c', after: '1~AAAAAAAA.7', streamId: streamId + 1 });
+});
+
+test('the streams to a peer whose link has broken end in slices, and send nothing over its next link', (t) => {
+  const harness = new FeedHarness();
+  const ask = (channel: string) =>
+    harness.peers.onInterest(PEER, { type: 'interest', channel, streamId: 1, after: 'now' }, 0);
+  for (let i = 0; i < 5_000; i++) ask(`c${i}`);
+  ask('c');
+  harness.peers.onPeerReset(PEER);
+  ask('c');
+  harness.commit(entry(A, 1));
+  harness.peers.flush();
+  const left = takePerTurn(harness, () => harness.feeds.size);
+  t.true(
+    left.every((count, i) => (left[i - 1] ?? 5_001) - count <= 1_000),
+    String(left),
+  );
+  t.is(harness.sent.filter(({ message }) => message.type === 'feed-entries').length, 1);
+  t.deepEqual([harness.feeds.size, harness.peers.peersOf('c')], [1, [PEER]]);
 });

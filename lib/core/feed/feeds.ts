@@ -12,6 +12,7 @@ import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
+import { BrokenStreams } from './broken-streams.js';
 import { ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
@@ -47,6 +48,7 @@ export class Feeds {
   #calledAt = 0;
   readonly #catchUp: ReaderCatchUp;
   readonly #moved: MovedFeeds;
+  readonly #broken: BrokenStreams;
   readonly #revisitAll: (budget: number) => void;
   readonly #openDue: (budget: number) => void;
 
@@ -64,6 +66,7 @@ export class Feeds {
       leaveSource: (feed) => this.#leaveSource(feed),
       revisit: (feed) => this.#revisit(feed, this.#now),
     });
+    this.#broken = new BrokenStreams(ports.slices, this.#feeds, (feed) => this.#onStreamBroken(feed));
     this.#revisitAll = ports.slices.job(() => this.#revisitInSteps());
     this.#openDue = ports.slices.job(() => this.#openInSteps());
   }
@@ -154,7 +157,7 @@ export class Feeds {
 
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
-    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#moved.isChecking) return;
+    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#isChecking) return;
     const feed = this.#checked(channel, now);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
@@ -176,20 +179,15 @@ export class Feeds {
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
   onPeerReset(peer: NodeId, now: number): void {
-    for (const feed of this.#feeds.values()) {
-      const { upstream } = feed;
-      if ((upstream.kind !== 'remote' && upstream.kind !== 'requested') || upstream.node !== peer) continue;
-      feed.upstream = { kind: 'none', retryAt: now, backoffMs: 0 };
-      this.#queue.delete(feed);
-      feed.interruptedAt = now;
-      this.#toRevisit.add(feed);
-    }
+    this.#calledAt = now;
+    this.#broken.onPeerReset(peer);
   }
 
   onMessage(from: NodeId, m: FeedMessage, now: number): void {
     const feed = this.#feeds.get(m.channel);
-    const upstream = feed?.upstream;
-    if (feed === undefined || upstream === undefined) return;
+    if (feed === undefined) return;
+    this.#checkLink(feed, now);
+    const { upstream } = feed;
     if (upstream.kind !== 'requested' && upstream.kind !== 'remote') return;
     if (upstream.node !== from || upstream.streamId !== m.streamId) return;
     if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(now);
@@ -250,6 +248,7 @@ export class Feeds {
 
   /** Returns the cost. */
   #revisit(feed: Feed, now: number): number {
+    this.#checkLink(feed, now);
     if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) return 0;
     const { upstream } = feed;
     const readers = feed.laggingReaders.size;
@@ -282,12 +281,31 @@ export class Feeds {
 
   // finding the source
 
-  /** The channel's feed, after it has left a source that no longer owns the channel. */
+  get #isChecking(): boolean {
+    return this.#moved.isChecking || this.#broken.isChecking;
+  }
+
+  #checkLink(feed: Feed, now: number): void {
+    if (!this.#broken.isChecking) return;
+    this.#calledAt = now;
+    this.#broken.check(feed);
+  }
+
+  /** The owner has ended the stream too, so it needs no `interest-drop`. */
+  #onStreamBroken(feed: Feed): void {
+    feed.upstream = { kind: 'none', retryAt: this.#now, backoffMs: 0 };
+    this.#queue.delete(feed);
+    feed.interruptedAt = this.#now;
+    this.#toRevisit.add(feed);
+  }
+
+  /** The channel's feed, after it has left a source that no longer owns the channel, or whose link has broken. */
   #checked(channel: string, now: number): Feed | undefined {
     const feed = this.#feeds.get(channel);
-    if (feed === undefined || !this.#moved.isChecking) return feed;
+    if (feed === undefined || !this.#isChecking) return feed;
     this.#calledAt = now;
-    this.#moved.check(feed);
+    this.#broken.check(feed);
+    if (this.#moved.isChecking) this.#moved.check(feed);
     return this.#feeds.get(channel);
   }
 
@@ -335,6 +353,7 @@ export class Feeds {
     if (owner === undefined || owner === this.#ports.self) return this.#retryLater(feed, now, FEED_TIMES.retryMs);
     const backoffMs = feed.upstream.kind === 'none' ? feed.upstream.backoffMs : 0;
     const streamId = ++this.#lastStreamId;
+    this.#broken.onRequested(owner, streamId);
     feed.upstream = { kind: 'requested', node: owner, streamId, requestedAt: now, backoffMs };
     const after = feed.liveReaders.length === 0 ? 'now' : formatPosition(feed.cursor);
     this.#ports.send(owner, { type: 'interest', channel: feed.channel, streamId, after });

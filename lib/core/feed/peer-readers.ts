@@ -7,6 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import { COST_PER_SHARE } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
 import type { Interest } from './early-interests.js';
 import { type Feeds, LEASE_COST } from './feeds.js';
@@ -20,8 +21,19 @@ export const LEASE = {
   endsMs: 30_000,
 } as const;
 
-class PeerReader extends FeedReader {
+/** Of ending one stream (../slices.ts). */
+const DETACH_COST = 3;
+
+/** The streams on one link, by channel. */
+interface LinkStreams {
   readonly peer: NodeId;
+  readonly readers: Map<string, PeerReader>;
+  /** Its readers end in slices. They send nothing more, because a peer that has restarted uses the same stream ids again. */
+  isBroken: boolean;
+}
+
+class PeerReader extends FeedReader {
+  readonly link: LinkStreams;
   readonly streamId: number;
   renewedAt: number;
   readonly #parent: PeerReaders;
@@ -29,10 +41,10 @@ class PeerReader extends FeedReader {
   #batchBytes = 0;
   #sentCount = 0;
 
-  constructor(parent: PeerReaders, peer: NodeId, m: Interest, now: number) {
+  constructor(parent: PeerReaders, link: LinkStreams, m: Interest, now: number) {
     super(m.channel, m.after === 'now' ? 'now' : parsePosition(m.after));
     this.#parent = parent;
-    this.peer = peer;
+    this.link = link;
     this.streamId = m.streamId;
     this.renewedAt = now;
   }
@@ -69,7 +81,7 @@ class PeerReader extends FeedReader {
 
   override onChannelMoved(): void {
     this.#send({ type: 'feed-end', channel: this.channel, streamId: this.streamId });
-    this.#parent.onInterestDrop(this.peer, this.channel, this.streamId);
+    this.#parent.detach(this);
   }
 
   flush(): void {
@@ -78,13 +90,17 @@ class PeerReader extends FeedReader {
     this.#batch = [];
     this.#batchBytes = 0;
     const { channel, streamId } = this;
-    this.#parent.ports.send(this.peer, { type: 'feed-entries', channel, streamId, at: this.#sentCount, entries });
+    this.#sendOnLink({ type: 'feed-entries', channel, streamId, at: this.#sentCount, entries });
     this.#sentCount += entries.length;
   }
 
   #send(message: RoutingMessage): void {
     this.flush();
-    this.#parent.ports.send(this.peer, message);
+    this.#sendOnLink(message);
+  }
+
+  #sendOnLink(message: RoutingMessage): void {
+    if (!this.link.isBroken) this.#parent.ports.send(this.link.peer, message);
   }
 }
 
@@ -93,41 +109,46 @@ export class PeerReaders {
   /** Readers with entries to send at the end of this turn. */
   readonly toFlush: PeerReader[] = [];
   readonly #feeds: Feeds;
-  readonly #readers = new Map<NodeId, Map<string, PeerReader>>();
+  readonly #links = new Map<NodeId, LinkStreams>();
+  readonly #brokenLinks = new Set<LinkStreams>();
+  readonly #endBroken: (budget: number) => void;
   #checkAt = 0;
   readonly #checkLeases: (budget: number) => void;
 
   constructor(ports: FeedPorts, feeds: Feeds) {
     this.ports = ports;
     this.#feeds = feeds;
+    this.#endBroken = ports.slices.job(() => this.#endBrokenInSteps());
     this.#checkLeases = ports.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {
-    this.#detach(from, m.channel);
+    const earlier = this.#readerOf(from, m.channel);
+    if (earlier !== undefined) this.detach(earlier);
     if (!this.ports.isReadable(m.channel)) {
       this.ports.send(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
       return;
     }
-    const reader = new PeerReader(this, from, m, now);
-    const byChannel = this.#readers.get(from) ?? new Map<string, PeerReader>();
-    this.#readers.set(from, byChannel);
-    byChannel.set(m.channel, reader);
+    const link = this.#links.get(from) ?? { peer: from, readers: new Map<string, PeerReader>(), isBroken: false };
+    this.#links.set(from, link);
+    const reader = new PeerReader(this, link, m, now);
+    link.readers.set(m.channel, reader);
     this.#feeds.attach(reader, now);
   }
 
   /** Nodes with readers of the channel. */
   peersOf(channel: string): NodeId[] {
-    return [...this.#readers].filter(([, byChannel]) => byChannel.has(channel)).map(([peer]) => peer);
+    return [...this.#links.values()].filter(({ readers }) => readers.has(channel)).map(({ peer }) => peer);
   }
 
   onInterestDrop(from: NodeId, channel: string, streamId: number): void {
-    if (this.#readers.get(from)?.get(channel)?.streamId === streamId) this.#detach(from, channel);
+    const reader = this.#readerOf(from, channel);
+    if (reader?.streamId === streamId) this.detach(reader);
   }
 
   onInterestRenew(from: NodeId, items: readonly { channel: string; streamId: number }[], now: number): void {
     for (const { channel, streamId } of items) {
-      const reader = this.#readers.get(from)?.get(channel);
+      const reader = this.#readerOf(from, channel);
       if (reader?.streamId === streamId) reader.renewedAt = now;
       else this.ports.send(from, { type: 'feed-end', channel, streamId });
     }
@@ -135,11 +156,23 @@ export class PeerReaders {
 
   /** Call it before a read is answered, because the answer must not overtake entries that wait for the end of the turn. */
   flushChannel(peer: NodeId, channel: string): void {
-    this.#readers.get(peer)?.get(channel)?.flush();
+    this.#readerOf(peer, channel)?.flush();
   }
 
   onPeerReset(peer: NodeId): void {
-    for (const channel of [...(this.#readers.get(peer)?.keys() ?? [])]) this.#detach(peer, channel);
+    const link = this.#links.get(peer);
+    if (link === undefined) return;
+    this.#links.delete(peer);
+    link.isBroken = true;
+    this.#brokenLinks.add(link);
+    this.#endBroken(COST_PER_SHARE);
+  }
+
+  detach(reader: PeerReader): void {
+    const { readers } = reader.link;
+    if (readers.get(reader.channel) !== reader) return;
+    readers.delete(reader.channel);
+    this.#feeds.detach(reader);
   }
 
   flush(): void {
@@ -155,21 +188,25 @@ export class PeerReaders {
 
   *#renewAndExpire(now: number): Generator<number, void> {
     yield* this.#feeds.renewLeases();
-    for (const [peer, readers] of this.#readers) {
+    for (const { readers } of this.#links.values()) {
       for (const reader of [...readers.values()]) {
-        if (now > reader.renewedAt + LEASE.endsMs && this.#readers.get(peer)?.get(reader.channel) === reader)
-          this.#detach(peer, reader.channel);
+        if (now > reader.renewedAt + LEASE.endsMs) this.detach(reader);
         yield LEASE_COST;
       }
     }
   }
 
-  #detach(peer: NodeId, channel: string): void {
-    const readers = this.#readers.get(peer);
-    const reader = readers?.get(channel);
-    if (readers === undefined || reader === undefined) return;
-    readers.delete(channel);
-    if (readers.size === 0) this.#readers.delete(peer);
-    this.#feeds.detach(reader);
+  *#endBrokenInSteps(): Generator<number, void> {
+    for (const link of this.#brokenLinks) {
+      for (const reader of link.readers.values()) {
+        this.detach(reader);
+        yield DETACH_COST;
+      }
+      this.#brokenLinks.delete(link);
+    }
+  }
+
+  #readerOf(peer: NodeId, channel: string): PeerReader | undefined {
+    return this.#links.get(peer)?.readers.get(channel);
   }
 }
