@@ -3,6 +3,7 @@ import test from 'ava';
 import type { PresencePorts } from '../../lib/core/presence/ports.js';
 import type { PresenceQueries } from '../../lib/core/presence/presence-queries.js';
 import { RosterViews } from '../../lib/core/presence/roster-views.js';
+import type { NodeId } from '../../lib/wire/ids.js';
 
 /** Returns the times of the requests in the first 20 s. `alsoAt` runs every 50 ms. */
 function requestTimes(isObserver: boolean, alsoAt = (_views: RosterViews, _now: number): void => {}): number[] {
@@ -22,7 +23,20 @@ test('a request for a client is repeated after ever longer waits', (t) => {
   t.deepEqual(requestTimes(false), [0, 500, 1_500, 3_500, 7_500, 12_500, 17_500]);
 });
 
-test('a node that only follows a channel asks again when it is asked to follow', (t) => {
-  const followAt6s = (views: RosterViews, now: number) => void (now === 6_000 && views.askIfMoved('room', now));
-  t.deepEqual(requestTimes(true, followAt6s), [0, 6_000]);
+test('a node that only follows a channel asks again when it is asked to follow, but not each time', (t) => {
+  const follow = (views: RosterViews, now: number) =>
+    void (now >= 6_000 && now < 7_000 && views.askIfMoved('room', now));
+  t.deepEqual(requestTimes(true, follow), [0, 6_000, 6_500]);
+});
+
+test('a node asks itself again for a channel that comes back from an owner that never answered', (t) => {
+  const asked: string[] = [];
+  let owner = 'me';
+  const ports = { self: 'me', slotOf: () => 0, ownerOf: () => owner, send: (to: string) => void asked.push(to) };
+  const views = new RosterViews(ports as unknown as PresencePorts, {} as PresenceQueries);
+  views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '', 0);
+  const roster = { channel: 'room', version: '1', settled: true, users: [], count: 0, anonymous: 0 };
+  views.onMessage('me' as NodeId, { type: 'roster', ...roster }, 0);
+  for (owner of ['other', 'me']) Array.from(views.askNewOwners(() => 1_000));
+  t.deepEqual(asked, ['me', 'me']);
 });

@@ -33,6 +33,10 @@ export class RosterView {
   version = '';
   /** The node that sent the roster. */
   owner: NodeId | undefined;
+  /** The channel has had another owner since, so that node has deleted the roster, even if it owns the channel again. */
+  hasMoved = false;
+  /** When the roster was last requested. */
+  askedAt = Number.NEGATIVE_INFINITY;
   /** Clients, each with the version of its last list, which may be incomplete; '' for none. */
   readonly #readers = new Map<RosterReader, string>();
   /** null if the channel has too many users to list. */

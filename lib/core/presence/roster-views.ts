@@ -38,8 +38,7 @@ export class RosterViews {
     this.#views.set(reader.channel, view);
     this.#unused.delete(view);
     view.add(reader, knownVersion);
-    if (view.owner === undefined && !this.#unanswered.has(view)) this.#ask(view, now);
-    else this.askIfMoved(reader.channel, now);
+    if (!this.#unanswered.has(view) && (view.owner === undefined || this.#hasMoved(view))) this.#ask(view, now);
     this.#askNodesIfNeeded(view, now);
   }
 
@@ -63,7 +62,10 @@ export class RosterViews {
     if (m.type === 'roster') {
       view.owner = from;
       view.onRoster(m);
-      if (isFromOwner) this.#unanswered.delete(view);
+      if (isFromOwner) {
+        view.hasMoved = false;
+        this.#unanswered.delete(view);
+      }
       this.#askNodesIfNeeded(view, now);
     } else if (!view.onChanges(m)) this.#ask(view, now);
   }
@@ -71,8 +73,8 @@ export class RosterViews {
   /** Clients keep their list until the new owner has sent its roster. Without clients a view waits for `follow` or a renewal. */
   askNewOwners(now: () => number): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
-      const owner = this.#ownerOf(view);
-      if (owner === view.owner || this.#onlyFollows(view, owner)) return CHECK_COST;
+      view.hasMoved = this.#hasMoved(view);
+      if (!view.hasMoved || this.#onlyFollows(view)) return CHECK_COST;
       this.#ask(view, now());
       return CHANNEL_COST;
     });
@@ -80,7 +82,8 @@ export class RosterViews {
 
   askIfMoved(channel: string, now: number): void {
     const view = this.#views.get(channel);
-    if (view !== undefined && !this.#unanswered.has(view) && this.#ownerOf(view) !== view.owner) this.#ask(view, now);
+    if (view === undefined || this.#unanswered.has(view) || now < view.askedAt + PRESENCE_TIMES.retryMs) return;
+    if (this.#hasMoved(view)) this.#ask(view, now);
   }
 
   /** The owner ignores requests until it serves the channel. */
@@ -122,15 +125,20 @@ export class RosterViews {
     return this.#ports.ownerOf(this.#ports.slotOf(view.channel));
   }
 
+  #hasMoved(view: RosterView): boolean {
+    return view.hasMoved || this.#ownerOf(view) !== view.owner;
+  }
+
   /** Neither a client nor the app waits for the roster. */
-  #onlyFollows(view: RosterView, owner: NodeId | undefined): boolean {
-    return owner !== this.#ports.self && !view.hasClients;
+  #onlyFollows(view: RosterView): boolean {
+    return this.#ownerOf(view) !== this.#ports.self && !view.hasClients;
   }
 
   #ask(view: RosterView, now: number, waitMs: number = PRESENCE_TIMES.retryMs): void {
     const owner = this.#ownerOf(view);
-    // a follower asks again with the owner's next `follow`, or its repeats would keep a busy new owner from ever answering
-    if (this.#onlyFollows(view, owner)) this.#unanswered.delete(view);
+    view.askedAt = now;
+    // a follower waits for the next `follow` or renewal, because the repeats of all followers would flood a busy new owner
+    if (this.#onlyFollows(view)) this.#unanswered.delete(view);
     else this.#unanswered.set(view, { askAgainAt: now + waitMs, waitMs });
     const { channel } = view;
     // without a version the owner sends the whole roster
