@@ -1,6 +1,6 @@
 /**
- * Passes on what the app knows of the slots that this node has lost. That is noted in slices, since a node may lose 100,000 channels.
- * A slot that is about to change has its turn at once, so the note is always of the moment at which the slot was lost.
+ * Sends the new owners of lost slots what the app knows, in `told` messages. These are created in slices, because a node may lose
+ * 100,000 channels. A slot that is about to change has its turn at once, so its message shows it as it was when it was lost.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage } from '../../wire/presence.js';
@@ -11,14 +11,13 @@ export type Told = Extract<PresenceMessage, { type: 'told' }>;
 
 export interface LostSlotsPorts extends Pick<PresencePorts, 'self' | 'slices' | 'send' | 'ownerOf'> {
   /** Emits no more events of the slot, and returns what the app knows of it. */
-  giveUp(slot: Slot, now: number): Told;
+  giveUp(slot: Slot, lostAt: number): Told;
 }
 
 interface Loss {
   readonly at: number;
-  readonly owner: NodeId | undefined;
-  /** The new owner has followed the slot. */
-  readonly isPrepared: boolean;
+  /** The new owner, if it has followed the slot. */
+  readonly prepared: NodeId | undefined;
 }
 
 export class LostSlots {
@@ -39,7 +38,7 @@ export class LostSlots {
   }
 
   add(slot: Slot, isPrepared: boolean, now: number): void {
-    this.#toGiveUp.set(slot, { at: now, owner: this.#ports.ownerOf(slot), isPrepared });
+    this.#toGiveUp.set(slot, { at: now, prepared: isPrepared ? this.#ports.ownerOf(slot) : undefined });
     this.#giveUpRest();
   }
 
@@ -49,7 +48,7 @@ export class LostSlots {
     if (loss === undefined) return 0;
     this.#toGiveUp.delete(slot);
     const told = this.#ports.giveUp(slot, loss.at);
-    if (loss.owner !== undefined) this.#passOn(told, loss.owner, loss.isPrepared);
+    this.#passOn(told, loss.prepared);
     return CHECK_COST + RENEWAL_COST * told.channels.length;
   }
 
@@ -83,13 +82,13 @@ export class LostSlots {
     for (const slot of this.#toGiveUp.keys()) yield this.giveUpIfLost(slot);
   }
 
-  #passOn(told: Told, owner: NodeId, isPrepared: boolean): void {
-    if (!isPrepared) return void this.#toHandOver.push({ told });
-    if (told.channels.length > 0) this.#toHandOver.push({ told, prepared: owner });
+  #passOn(told: Told, prepared: NodeId | undefined): void {
+    if (prepared === undefined) return void this.#toHandOver.push({ told });
+    if (told.channels.length > 0) this.#toHandOver.push({ told, prepared });
     // the last `follow` may be older than the last events
     for (const { channel, unconfirmed: subjects } of told.channels) {
       if (subjects.length > 0)
-        this.#ports.send(owner, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
+        this.#ports.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
     }
   }
 }

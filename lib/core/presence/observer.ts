@@ -183,16 +183,16 @@ export class PresenceObserver {
 
   #lose(slot: Slot, isPrepared: boolean, now: number): void {
     this.#lost.add(slot, isPrepared, now);
-    // that needs the slot's rosters, which are about to be deleted
+    // a slot that awaits its repair is given up with the help of its rosters, which are about to be deleted
     if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
   }
 
-  #giveUp(slot: Slot, now: number): Told {
+  #giveUp(slot: Slot, lostAt: number): Told {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
       const unconfirmed = this.#doubtsForNextOwner(observed);
       for (const user of unconfirmed) this.#doubt(observed, { user });
       for (const queue of this.#queues) queue.dropChannel(observed.channel);
-      observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
+      observed.followedUntil = lostAt + PRESENCE_TIMES.leaseMs;
       return { channel: observed.channel, subjects: observed.subjects, unconfirmed };
     });
     this.#toRepair.delete(slot);

@@ -44,7 +44,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'nodes do not ask a new owner who is present',
     file: 'core/presence/roster-views',
-    find: 'if (owner === view.owner ||',
+    find: 'if (!view.hasMoved ||',
     replace: 'if (true ||',
     alsoEdit: {
       file: 'core/presence/roster-views',
@@ -99,7 +99,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'after a partition, the owner does not learn what the other side has told the app',
     file: 'core/presence/lost-slots',
-    find: 'if (!isPrepared)',
+    find: 'if (prepared === undefined)',
     replace: 'if (false)',
     rule: 'wrong picture',
     profile: 'trouble',
