@@ -125,7 +125,8 @@ export class LocalReaders {
     this.#namedVersion = version;
     if (version === this.#version || mayHaveCrossed) return;
     const { channel } = this;
-    const all = [...this.#users].map(([user, localUser]) => this.#refresh(user, localUser));
+    for (const user of this.#changed) if (this.#users.has(user)) this.#refresh(user, this.#users.get(user)!);
+    const all = Array.from(this.#users.values(), ({ member }) => member);
     this.#changed.clear();
     this.#version = this.#nextVersion();
     this.#completeVersion = this.#version;
