@@ -37,8 +37,8 @@ const MOVE_COST = 25;
 
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
- * hardly ever idle since its last grants, it grants half as many moves. If not, twice as many. It accepts one connection per turn,
- * and a new node that has to wait for a core was seen to manage 50 a second.
+ * hardly ever idle since its last grants, it grants half as many moves. If not, twice as many. The lowest pace is below the 50
+ * connections a second that a new node was seen to accept while it had to wait for a core.
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
