@@ -8,7 +8,7 @@ import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';
 
-/** Of checking one feed (../slices.ts). */
+/** The cost (../slices.ts) of checking one feed. */
 const CHECK_COST = 1;
 
 export class BrokenStreams {

@@ -157,7 +157,7 @@ export class Feeds {
 
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
-    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#isChecking) return;
+    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#moved.isChecking && !this.#broken.isChecking) return;
     const feed = this.#checked(channel, now);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
@@ -281,10 +281,6 @@ export class Feeds {
 
   // finding the source
 
-  get #isChecking(): boolean {
-    return this.#moved.isChecking || this.#broken.isChecking;
-  }
-
   #checkLink(feed: Feed, now: number): void {
     if (!this.#broken.isChecking) return;
     this.#calledAt = now;
@@ -302,10 +298,11 @@ export class Feeds {
   /** The channel's feed, after it has left a source that no longer owns the channel, or whose link has broken. */
   #checked(channel: string, now: number): Feed | undefined {
     const feed = this.#feeds.get(channel);
-    if (feed === undefined || !this.#isChecking) return feed;
+    if (feed === undefined) return undefined;
+    this.#checkLink(feed, now);
+    if (!this.#moved.isChecking) return feed;
     this.#calledAt = now;
-    this.#broken.check(feed);
-    if (this.#moved.isChecking) this.#moved.check(feed);
+    this.#moved.check(feed);
     return this.#feeds.get(channel);
   }
 

@@ -7,7 +7,6 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import { COST_PER_SHARE } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
 import type { Interest } from './early-interests.js';
 import { type Feeds, LEASE_COST } from './feeds.js';
@@ -21,7 +20,7 @@ export const LEASE = {
   endsMs: 30_000,
 } as const;
 
-/** Of ending one stream (../slices.ts). */
+/** The cost (../slices.ts) of ending one stream. */
 const DETACH_COST = 3;
 
 /** The streams on one link, by channel. */
@@ -110,15 +109,12 @@ export class PeerReaders {
   readonly toFlush: PeerReader[] = [];
   readonly #feeds: Feeds;
   readonly #links = new Map<NodeId, LinkStreams>();
-  readonly #brokenLinks = new Set<LinkStreams>();
-  readonly #endBroken: (budget: number) => void;
   #checkAt = 0;
   readonly #checkLeases: (budget: number) => void;
 
   constructor(ports: FeedPorts, feeds: Feeds) {
     this.ports = ports;
     this.#feeds = feeds;
-    this.#endBroken = ports.slices.job(() => this.#endBrokenInSteps());
     this.#checkLeases = ports.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
   }
 
@@ -164,8 +160,7 @@ export class PeerReaders {
     if (link === undefined) return;
     this.#links.delete(peer);
     link.isBroken = true;
-    this.#brokenLinks.add(link);
-    this.#endBroken(COST_PER_SHARE);
+    this.ports.slices.start(this.#detachAll(link));
   }
 
   detach(reader: PeerReader): void {
@@ -196,13 +191,10 @@ export class PeerReaders {
     }
   }
 
-  *#endBrokenInSteps(): Generator<number, void> {
-    for (const link of this.#brokenLinks) {
-      for (const reader of link.readers.values()) {
-        this.detach(reader);
-        yield DETACH_COST;
-      }
-      this.#brokenLinks.delete(link);
+  *#detachAll({ readers }: LinkStreams): Generator<number, void> {
+    for (const reader of readers.values()) {
+      this.detach(reader);
+      yield DETACH_COST;
     }
   }
 

@@ -7,7 +7,7 @@ import type { RemoteReads } from '../history/remote-reads.js';
 import type { Slices } from '../slices.js';
 
 export interface FeedPorts {
-  readonly slices: Pick<Slices, 'job' | 'now'>;
+  readonly slices: Pick<Slices, 'job' | 'start' | 'now'>;
   readonly self: NodeId;
   readonly remoteReads: RemoteReads;
   send(to: NodeId, message: RoutingMessage): void;
