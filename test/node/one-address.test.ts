@@ -38,9 +38,9 @@ for (const transport of ['websocket', 'sse'] satisfies TransportName[]) {
     );
     // over SSE, the balancer may try the leaving node again, which refuses, so there may be more states
     if (transport === 'websocket') t.deepEqual(states, ['moving', 'connected']);
-    // nothing sent to clients names a node's port, whose digits may occur by chance in the time of a message
+    // clients never see a node's port. Only whole numbers count, because a timestamp may contain the same digits
     const ports = nodes.map((node) => new URL(node.url).port);
-    const namesPort = new RegExp(`(?::|%3A)(?:${ports.join('|')})(?!\\d)`);
+    const namesPort = new RegExp(`(?<!\\d)(?:${ports.join('|')})(?!\\d)`);
     t.deepEqual(
       sent.filter((text) => namesPort.test(text)),
       [],
