@@ -183,7 +183,7 @@ export class PresenceObserver {
 
   #lose(slot: Slot, isPrepared: boolean, now: number): void {
     this.#lost.add(slot, isPrepared, now);
-    // a slot that awaits its repair is given up with the help of its rosters, which are about to be deleted
+    // giving up a slot that awaits its repair needs its rosters, which are about to be deleted
     if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
   }
 

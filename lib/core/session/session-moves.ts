@@ -65,7 +65,7 @@ export class SessionMoves {
   #needsScan = false;
   #isScanning = false;
   #nextRoundAt = 0;
-  /** Moves per second, at the most, in the last round. */
+  /** The limit on moves per second in the last round. */
   #pace = 0;
   /** The fraction of a move left over from the last round. Without it, low rates would round down to zero. */
   #fraction = 0;
