@@ -1,6 +1,6 @@
 /** A message as an object, and the answer to a publish. entry-bytes.ts has its bytes. */
 import type { Data } from './client.js';
-import { type EntryBytes, stampOf, versionOf } from './entry-head.js';
+import { type EntryBytes, stampOf, versionOf, viewOf } from './entry-head.js';
 import type { ErrorCode } from './errors.js';
 import type { LogId } from './ids.js';
 import { isEnd, type MessageKind } from './message-kind.js';
@@ -31,7 +31,7 @@ export interface NewMessage extends TaggedFields {
 /**
  * A message with its bytes and its place, which is (logId, s). Before its owner has stored it, `s` and `time` are 0. An ephemeral
  * message is in no log, so its `logId`, `s` and `others` are those of the position that its readers have. Its `buffer` is
- * a whole frame or a part of the node's history, so do not keep an entry for long.
+ * a whole frame or a part of the node's history, so keep only a `copyOf` it for long.
  */
 export interface Entry extends NewMessage, EntryBytes {
   readonly id: string;
@@ -42,6 +42,12 @@ export interface Entry extends NewMessage, EntryBytes {
   readonly time: number;
   /** The part of this entry's position that names the channel's other logs: `~<log>.<s>…`, or '' if there are none. */
   readonly others: string;
+}
+
+/** Shares no memory with the frame or the history that the entry came from. `buffer`: in place of a copy of its bytes. */
+export function copyOf(entry: Entry, buffer: Buffer = Buffer.from(viewOf(entry))): Entry {
+  const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);
+  return { ...entry, buffer, start: 0, data };
 }
 
 /** The ephemeral message for readers whose position is `at`. It has the same position, so resuming after it misses nothing. */

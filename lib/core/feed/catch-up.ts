@@ -11,10 +11,16 @@ import {
   withoutLost,
 } from '../../wire/position.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
+import type { Work } from '../slices.js';
+import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
+
+/** Costs (../slices.ts) of opening a feed or of letting one reader continue, and of each entry that it gets. */
+export const READER_COST = 10;
+const ENTRY_COST = 2;
 
 export interface FeedControl {
   /** Calls `continueAll` for the feed again in a moment. */
@@ -29,6 +35,9 @@ export class ReaderCatchUp {
   readonly #feeds: FeedControl;
   /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
   readonly #aheadOfOwner = new WeakMap<Feed, number>();
+  /** Feeds whose readers continue in slices. */
+  readonly #continuing = new Set<Feed>();
+  #entriesSent = 0;
 
   constructor(ports: FeedPorts, feeds: FeedControl) {
     this.#ports = ports;
@@ -36,7 +45,23 @@ export class ReaderCatchUp {
   }
 
   continueAll(feed: Feed, now: number): void {
-    for (const reader of [...feed.laggingReaders]) this.continue(feed, reader, now);
+    if (feed.laggingReaders.size === 0) return;
+    // some readers have had their turn already
+    if (this.#continuing.has(feed)) return this.#feeds.revisit(feed);
+    this.#continuing.add(feed);
+    this.#ports.slices.start(this.#continueInSteps(feed, now));
+  }
+
+  *#continueInSteps(feed: Feed, now: number): Work {
+    try {
+      yield* visitInSteps(feed.laggingReaders, (reader) => {
+        const before = this.#entriesSent;
+        this.continue(feed, reader, Math.max(now, this.#ports.slices.now));
+        return READER_COST + ENTRY_COST * (this.#entriesSent - before);
+      });
+    } finally {
+      this.#continuing.delete(feed);
+    }
   }
 
   continue(feed: Feed, reader: FeedReader, now: number): void {
@@ -98,6 +123,7 @@ export class ReaderCatchUp {
     const had: Position = typeof reader.after === 'string' ? EMPTY_POSITION : reader.after;
     const stillHas = result.gap === null ? had : withoutLost(had, result.gap.position);
     for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(stillHas, result.entries[i]!);
+    this.#entriesSent += result.entries.length;
     // after a gap only the read's position counts: the reader's own would report lost logs again
     reader.after = result.gap === null ? mergePositions(had, result.position) : result.position;
     // or the peer would ask the next owner for the skipped entries, and get a gap once they are removed
@@ -119,9 +145,8 @@ export class ReaderCatchUp {
       this.#aheadOfOwner.set(feed, since);
       if (now - since < FEED_TIMES.ownerBehindMs) return this.#feeds.revisit(feed);
       const common = intersectPositions(feed.cursor, at);
-      for (const other of feed.liveReaders) {
-        other.goLive(other.ahead === null ? feed.cursor : mergePositions(feed.cursor, other.ahead), common);
-      }
+      const cursor = new Map(feed.cursor);
+      feed.liveReaders.send((other) => other.goLive(other.withOwn(cursor), common));
       this.#feeds.restartFrom(feed, common);
     }
     this.#aheadOfOwner.delete(feed);

@@ -4,12 +4,13 @@
  * with one reader and no messages yet. They create no map and no set, which saves half a kilobyte for each idle user.
  */
 
-import { ephemeralEntry, idToDelete } from '../../wire/entry.js';
+import { copyOf, ephemeralEntry, idToDelete } from '../../wire/entry.js';
+import { lengthOf } from '../../wire/entry-head.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { mergePositions, type Position, shortened, withoutLost } from '../../wire/position.js';
-import { appended } from '../memory/appended.js';
+import { Audience, type FanOut } from '../audience.js';
 import type { Entry, Gap } from '../types.js';
 import type { FeedReader } from './reader.js';
 
@@ -38,6 +39,7 @@ const NO_READERS: ReadonlySet<FeedReader> = new Set();
 export class Feed {
   readonly channel: string;
   readonly slot: Slot;
+  readonly liveReaders: Audience<FeedReader>;
   upstream: Upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
   /** When the feed last lost its source, or failed to get one. No integer at first, or V8 would rebuild all feeds at a join. */
   interruptedAt = Number.NEGATIVE_INFINITY;
@@ -52,17 +54,18 @@ export class Feed {
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
-  #liveReaders: FeedReader[] = [];
   #laggingReaders: Set<FeedReader> | null = null;
   /** Live readers that have skipped values of a lost log that is back. */
   #outdatedReaders: Set<FeedReader> | null = null;
+  #mayHaveOutdated = false;
 
-  constructor(channel: string, slot: Slot) {
+  constructor(channel: string, slot: Slot, fanOut: FanOut) {
     this.channel = channel;
     this.slot = slot;
+    this.liveReaders = new Audience(fanOut);
   }
 
-  /** The position of the live readers. */
+  /** The position of the live readers, once they have the messages that wait for them. */
   get cursor(): ReadonlyMap<LogId, number> {
     return this.#cursor;
   }
@@ -80,17 +83,13 @@ export class Feed {
     this.#endId = hasEnded ? '' : null;
   }
 
-  get liveReaders(): readonly FeedReader[] {
-    return this.#liveReaders;
-  }
-
   /** Readers in state `waiting` or `catching`. */
   get laggingReaders(): ReadonlySet<FeedReader> {
     return this.#laggingReaders ?? NO_READERS;
   }
 
   get isEmpty(): boolean {
-    return this.#liveReaders.length === 0 && this.#laggingReaders === null;
+    return this.liveReaders.size === 0 && this.#laggingReaders === null;
   }
 
   get isEstablished(): boolean {
@@ -104,24 +103,26 @@ export class Feed {
 
   addLive(reader: FeedReader): void {
     this.#removeLagging(reader);
-    this.#liveReaders = appended(this.#liveReaders, reader);
+    // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
+    this.liveReaders.add(reader, reader.isClient);
   }
 
-  /** Removes and returns the live readers. */
-  takeLive(): readonly FeedReader[] {
-    const liveReaders = this.#liveReaders;
-    this.#liveReaders = [];
-    return liveReaders;
+  /** The live readers begin to catch up from where they are. `onLagging` is called for each, in a large room later. */
+  restartLive(onLagging: () => void): void {
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.disband((reader) => {
+      reader.after = reader.withOwn(cursor);
+      reader.ahead = null;
+      reader.state = 'catching';
+      this.addLagging(reader);
+      onLagging();
+    });
   }
 
   remove(reader: FeedReader): void {
     reader.state = 'gone';
-    if (this.#removeLagging(reader)) return;
-    const i = this.#liveReaders.indexOf(reader);
-    if (i < 0) return;
-    // the order of readers does not matter, so the last one takes the free place
-    this.#liveReaders[i] = this.#liveReaders[this.#liveReaders.length - 1]!;
-    this.#liveReaders.pop();
+    this.#outdatedReaders?.delete(reader);
+    if (!this.#removeLagging(reader)) this.liveReaders.delete(reader);
   }
 
   #removeLagging(reader: FeedReader): boolean {
@@ -131,20 +132,27 @@ export class Feed {
   }
 
   /** The hot path: one message to all live readers. Few are ever ahead of the feed: see `FeedReader.ahead`. */
-  deliver(entry: Entry): void {
+  deliver(stored: Entry): void {
     if (this.#cursor === EMPTY_CURSOR) this.#cursor = new Map();
-    this.#advance(entry);
-    this.#endId = endIdAfter(entry, this.#endId);
-    const liveReaders = this.#liveReaders;
-    for (let i = 0; i < liveReaders.length; i++) {
-      const reader = liveReaders[i]!;
+    this.#advance(stored);
+    this.#endId = endIdAfter(stored, this.#endId);
+    const entry = this.#lasting(stored);
+    // which of the waiting readers skip the value is not known yet
+    if (entry.key !== undefined && this.liveReaders.isLarge) this.#mayHaveOutdated = true;
+    this.liveReaders.send((reader) => {
       if (reader.ahead === null) reader.onEntry(entry);
       else this.#deliverWhileAhead(reader, entry);
-    }
+    }, lengthOf(entry));
+  }
+
+  /** An entry that has to wait must not change when its message is erased, nor keep a whole frame in memory. */
+  #lasting(entry: Entry): Entry {
+    return this.liveReaders.isLarge ? copyOf(entry) : entry;
   }
 
   #deliverWhileAhead(reader: FeedReader, entry: Entry): void {
     if (reader.skipsLostValue(entry)) {
+      this.#mayHaveOutdated = true;
       this.#outdatedReaders ??= new Set();
       this.#outdatedReaders.add(reader);
     }
@@ -153,13 +161,12 @@ export class Feed {
 
   /** Call it after a batch of entries. Readers that have skipped values get one gap, so that they load the state again. */
   endBatch(): void {
-    const readers = this.#outdatedReaders;
-    if (readers === null) return;
-    this.#outdatedReaders = null;
-    for (const reader of readers) {
-      const position = mergePositions(new Map(this.#cursor), reader.ahead ?? EMPTY_CURSOR);
-      if (reader.state === 'live') reader.onGap({ reason: 'lost', position });
-    }
+    if (!this.#mayHaveOutdated) return;
+    this.#mayHaveOutdated = false;
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.send((reader) => {
+      if (this.#outdatedReaders?.delete(reader)) reader.onGap({ reason: 'lost', position: reader.withOwn(cursor) });
+    });
   }
 
   /**
@@ -168,12 +175,12 @@ export class Feed {
    */
   deliverEphemeral(message: Entry, isHereOnly = false): void {
     this.hadEphemeral = true;
-    const entry = ephemeralEntry(message, this.#cursor);
-    for (const reader of this.#liveReaders) {
-      if (isHereOnly && reader.isPeer) continue;
-      const { ahead } = reader;
-      reader.onEntry(ahead === null ? entry : ephemeralEntry(message, mergePositions(this.#cursor, ahead)));
-    }
+    const cursor = this.liveReaders.isLarge ? new Map(this.#cursor) : this.#cursor;
+    const entry = ephemeralEntry(this.#lasting(message), cursor);
+    this.liveReaders.send((reader) => {
+      if (isHereOnly && reader.isPeer) return;
+      reader.onEntry(reader.ahead === null ? entry : ephemeralEntry(entry, reader.withOwn(cursor)));
+    }, lengthOf(entry));
   }
 
   #advance({ logId, s }: Entry): void {
@@ -185,18 +192,15 @@ export class Feed {
   deliverGap(gap: Gap): void {
     this.cursor = withoutLost(this.#cursor, gap.position);
     this.advanceTo(gap.position);
-    for (const reader of this.#liveReaders) {
-      const { ahead } = reader;
-      reader.onGap(ahead === null ? gap : { ...gap, position: mergePositions(gap.position, ahead) });
-    }
+    const position = new Map(gap.position);
+    this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.withOwn(position) }));
   }
 
   /** Advances the position without a message. */
   deliverPosition(position: Position): void {
     this.advanceTo(position);
-    for (const reader of this.#liveReaders) {
-      reader.onPosition(reader.ahead === null ? position : mergePositions(position, reader.ahead));
-    }
+    const copy = new Map(position);
+    this.liveReaders.send((reader) => reader.onPosition(reader.withOwn(copy)));
   }
 
   advanceTo(position: Position): void {

@@ -6,14 +6,15 @@
 import { idToDelete } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { formatPosition, mergePositions, type Position, parsePosition } from '../../wire/position.js';
+import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import type { FanOut } from '../audience.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { BrokenStreams } from './broken-streams.js';
-import { ReaderCatchUp } from './catch-up.js';
+import { READER_COST, ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
 import { MovedFeeds } from './moved-feeds.js';
@@ -21,9 +22,8 @@ import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
 
-/** Costs (../slices.ts) of finding that a feed still has to wait, and of opening a feed or letting one reader catch up. */
+/** The cost (../slices.ts) of finding that a feed still has to wait. */
 const WAITING_COST = 0.2;
-const READER_COST = 10;
 /** The cost of renewing or checking a lease. */
 export const LEASE_COST = 1;
 
@@ -46,6 +46,7 @@ export class Feeds {
   #lastStreamId = 0;
   /** The latest time that a caller has passed, for work that continues in slices. */
   #calledAt = 0;
+  readonly #fanOut: FanOut;
   readonly #catchUp: ReaderCatchUp;
   readonly #moved: MovedFeeds;
   readonly #broken: BrokenStreams;
@@ -54,6 +55,7 @@ export class Feeds {
 
   constructor(ports: FeedPorts) {
     this.#ports = ports;
+    this.#fanOut = { slices: ports.slices, waitingBytes: 0 };
     this.#catchUp = new ReaderCatchUp(ports, {
       revisit: (feed) => void this.#toRevisit.add(feed),
       restartFrom: (feed, cursor) => this.#restartFrom(feed, cursor),
@@ -79,7 +81,7 @@ export class Feeds {
   attach(reader: FeedReader, now: number): void {
     let feed = this.#checked(reader.channel, now);
     if (feed === undefined) {
-      feed = new Feed(reader.channel, this.#ports.slotOf(reader.channel));
+      feed = new Feed(reader.channel, this.#ports.slotOf(reader.channel), this.#fanOut);
       this.#feeds.set(reader.channel, feed);
     }
     reader.state = 'waiting';
@@ -98,6 +100,11 @@ export class Feeds {
     if (feed.isEmpty) this.#close(feed);
   }
 
+  /** Gives the reader at once what waits for it in a large room. */
+  hurry(reader: FeedReader): void {
+    this.#feeds.get(reader.channel)?.liveReaders.hurry(reader);
+  }
+
   hasReaders(channel: string): boolean {
     return this.#feeds.has(channel);
   }
@@ -106,14 +113,14 @@ export class Feeds {
     return this.#feeds.keys();
   }
 
-  readersOf(channel: string): readonly FeedReader[] {
+  readersOf(channel: string): FeedReader[] {
     const feed = this.#feeds.get(channel);
-    return feed === undefined ? [] : [...feed.liveReaders, ...feed.laggingReaders];
+    return feed === undefined ? [] : feed.liveReaders.all().concat([...feed.laggingReaders]);
   }
 
   readerCount(channel: string): number {
     const feed = this.#feeds.get(channel);
-    return feed === undefined ? 0 : feed.liveReaders.length + feed.laggingReaders.size;
+    return feed === undefined ? 0 : feed.liveReaders.size + feed.laggingReaders.size;
   }
 
   /** Renews the leases of all streams from other nodes. */
@@ -135,7 +142,7 @@ export class Feeds {
     if (feed === undefined || feed.upstream.kind !== 'local') return;
     for (let i = 0; i < entries.length; i++) feed.deliver(entries[i]!);
     feed.endBatch();
-    if (feed.laggingReaders.size > 0) this.#catchUp.continueAll(feed, now);
+    this.#catchUp.continueAll(feed, now);
   }
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
@@ -193,12 +200,12 @@ export class Feeds {
     if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(now);
     switch (m.type) {
       case 'feed-start':
-        if (feed.liveReaders.length === 0) this.#restartFrom(feed, parsePosition(m.position));
+        if (feed.liveReaders.size === 0) this.#restartFrom(feed, parsePosition(m.position));
         feed.upstream = { kind: 'remote', node: from, streamId: m.streamId, received: 0 };
-        feed.mayHaveDuplicates = feed.liveReaders.length > 0 && (feed.mayHaveDuplicates || feed.lastOwner !== from);
+        feed.mayHaveDuplicates = feed.liveReaders.size > 0 && (feed.mayHaveDuplicates || feed.lastOwner !== from);
         feed.lastOwner = from;
         // live readers continue from their position, and the entries that follow it say whether the channel begins again
-        if (m.hasEnded || feed.liveReaders.length === 0) feed.hasEnded = m.hasEnded === true;
+        if (m.hasEnded || feed.liveReaders.size === 0) feed.hasEnded = m.hasEnded === true;
         this.#catchUp.continueAll(feed, now);
         return;
       case 'feed-entries':
@@ -260,7 +267,8 @@ export class Feeds {
       if (upstream.kind === 'none') this.#toRevisit.add(feed);
       return WAITING_COST;
     }
-    return READER_COST * (1 + readers);
+    // the rest of the readers continue in slices of their own
+    return READER_COST + Math.min(READER_COST * readers, COST_PER_SHARE);
   }
 
   #deliver(feed: Feed, entry: Entry): void {
@@ -310,7 +318,7 @@ export class Feeds {
   #leaveSource(feed: Feed): void {
     const wasLocal = feed.upstream.kind === 'local';
     this.#retryLater(feed, this.#now, 0);
-    if (wasLocal) for (const reader of this.readersOf(feed.channel)) reader.onChannelMoved();
+    if (wasLocal) for (const reader of [...feed.liveReaders.first, ...feed.laggingReaders]) reader.onChannelMoved();
   }
 
   #openOrQueue(feed: Feed, now: number): void {
@@ -324,7 +332,7 @@ export class Feeds {
     const owner = this.#ports.ownerOf(slot);
     if (owner === this.#ports.self || owner === lastOwner || hadEphemeral || laggingReaders.size > 0) return false;
     if (!this.#ports.holdsCopy(slot) || this.#ports.hasNews(channel, cursor)) return false;
-    return liveReaders.every((reader) => reader.isClient);
+    return liveReaders.first.every((reader) => reader.isClient);
   }
 
   #openQueued(now: number): void {
@@ -352,7 +360,7 @@ export class Feeds {
     const streamId = ++this.#lastStreamId;
     this.#broken.onRequested(owner, streamId);
     feed.upstream = { kind: 'requested', node: owner, streamId, requestedAt: now, backoffMs };
-    const after = feed.liveReaders.length === 0 ? 'now' : formatPosition(feed.cursor);
+    const after = feed.liveReaders.size === 0 ? 'now' : formatPosition(feed.cursor);
     this.#ports.send(owner, { type: 'interest', channel: feed.channel, streamId, after });
     this.#requested.delete(feed);
     this.#requested.add(feed);
@@ -361,15 +369,10 @@ export class Feeds {
   /** This node serves the channel now. Live readers first catch up from where they are. */
   #openLocal(feed: Feed, now: number): void {
     feed.upstream = LOCAL;
-    const cursor = feed.cursor;
+    const { isLarge } = feed.liveReaders;
+    feed.restartLive(() => void (isLarge && this.#toRevisit.add(feed)));
     this.#restartFrom(feed, this.#ports.head(feed.channel));
     feed.hasEnded = this.#ports.hasEnded(feed.channel);
-    for (const reader of feed.takeLive()) {
-      reader.after = reader.ahead === null ? cursor : mergePositions(cursor, reader.ahead);
-      reader.ahead = null;
-      reader.state = 'catching';
-      feed.addLagging(reader);
-    }
     this.#catchUp.continueAll(feed, now);
     if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
   }

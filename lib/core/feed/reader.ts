@@ -65,6 +65,11 @@ export abstract class FeedReader {
   /** This node has lost the channel to another owner. Only a peer has to know. */
   onChannelMoved(): void {}
 
+  /** The position of this live reader when its feed is at `position`. */
+  withOwn(position: Position): Position {
+    return this.ahead === null ? position : mergePositions(position, this.ahead);
+  }
+
   /** Whether the entry has a key, and the reader skips it because it had it before its log was lost. */
   skipsLostValue({ key, logId, s }: Entry): boolean {
     return key !== undefined && s <= (this.ahead?.get(lostName(logId)) ?? 0);

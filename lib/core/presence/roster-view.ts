@@ -5,6 +5,7 @@
 import type { PresentMember, ServerMessage } from '../../wire/client.js';
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import { Audience, type FanOut } from '../audience.js';
 import type { PresenceResult } from './types.js';
 
 type RosterMessage = Extract<PresenceMessage, { type: 'roster' }>;
@@ -20,6 +21,9 @@ export interface RosterReader {
 
 /** The message for new clients is kept only if it lists more users than this. */
 const UNCACHED_MEMBERS_MAX = 16;
+
+/** About the size of a member in a message, without `info` and `state`. */
+const MEMBER_BYTES = 40;
 
 /** The last character in the version of an incomplete list. */
 const INCOMPLETE_SUFFIX = '?';
@@ -39,6 +43,9 @@ export class RosterView {
   askedAt = Number.NEGATIVE_INFINITY;
   /** Clients, each with the version of its last list, which may be incomplete; '' for none. */
   readonly #readers = new Map<RosterReader, string>();
+  readonly #audience: Audience<RosterReader>;
+  /** A client has come without a list, so it waits until the first list is good. */
+  #hasNewcomer = false;
   /** null if the channel has too many users to list. */
   #users: Map<string, PresentUser> | null = new Map();
   #count = 0;
@@ -53,8 +60,9 @@ export class RosterView {
   /** The message for new clients, created once for all of them. */
   #listMessage: Members | null = null;
 
-  constructor(channel: string) {
+  constructor(channel: string, fanOut: FanOut) {
     this.channel = channel;
+    this.#audience = new Audience(fanOut);
   }
 
   get isUnused(): boolean {
@@ -68,8 +76,7 @@ export class RosterView {
 
   /** Returns true, once, if clients wait for their first list and the nodes should be asked directly. */
   takeNeedToAsk(): boolean {
-    if (this.#firstList !== 'unchecked' || this.version === '' || ![...this.#readers.values()].includes(''))
-      return false;
+    if (this.#firstList !== 'unchecked' || this.version === '' || !this.#hasNewcomer) return false;
     this.#firstList = 'asking';
     return true;
   }
@@ -86,17 +93,20 @@ export class RosterView {
       this.#count >= expected.count && expected.members.every(({ user }) => this.#users?.has(user) ?? true);
     if (!hasUsers || this.#anonymous < expected.anonymous) return;
     this.#firstList = 'good';
-    this.#sendList(this.#readersWhere((listVersion) => listVersion === ''));
+    this.#sendList((listVersion) => listVersion === '');
   }
 
   /** `knownVersion`: of the list that the client already has; '' for none. */
   add(reader: RosterReader, knownVersion: string): void {
     this.#readers.set(reader, knownVersion);
-    if (this.version !== '' && knownVersion !== this.#clientVersion) this.#sendList([reader]);
+    this.#audience.add(reader, reader.isObserver !== true);
+    this.#hasNewcomer ||= knownVersion === '';
+    const lacksList = this.version !== '' && knownVersion !== this.#clientVersion;
+    if (lacksList && (knownVersion !== '' || this.#firstList === 'good')) this.#giveList(reader, this.#list());
   }
 
   remove(reader: RosterReader): void {
-    this.#readers.delete(reader);
+    if (this.#readers.delete(reader)) this.#audience.delete(reader);
   }
 
   onRoster({ version, settled, users, count, anonymous }: RosterMessage): void {
@@ -109,15 +119,15 @@ export class RosterView {
       this.#listMessage = null;
       this.#users = users && new Map(users.map((member) => [member.user, member]));
       [this.#count, this.#anonymous] = [count, anonymous];
-      return this.#sendList(this.#readersWhere((listVersion) => listVersion !== this.#clientVersion));
+      const current = this.#clientVersion;
+      return this.#sendList((listVersion) => listVersion !== current);
     }
     const listed = new Set(users.map(({ user }) => user));
     const left = settled ? [...oldUsers.keys()].filter((user) => !listed.has(user)) : [];
     // until all nodes have reported, users who are not named may still be there
     this.#apply(users, left, count, settled ? anonymous : Math.max(anonymous, this.#anonymous));
     if (!settled) return this.#checkFirstList();
-    const lacksCompleteList = (listVersion: string) => listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX);
-    this.#sendList(this.#readersWhere(lacksCompleteList));
+    this.#sendList((listVersion) => listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX));
   }
 
   /** Returns false if earlier changes are missing. */
@@ -157,37 +167,53 @@ export class RosterView {
       left: gone,
       ...counts,
     };
-    for (const [reader, listVersion] of this.#readers) if (listVersion !== '') reader.session.send(message);
+    this.#audience.send(
+      (reader) => void (this.#readers.get(reader) !== '' && reader.session.send(message)),
+      bytesOf(users) + MEMBER_BYTES * gone.length,
+    );
   }
 
   get #clientVersion(): string {
     return this.#isSettled ? this.version : this.version + INCOMPLETE_SUFFIX;
   }
 
-  #readersWhere(matches: (listVersion: string) => boolean): RosterReader[] {
-    return [...this.#readers].filter(([, listVersion]) => matches(listVersion)).map(([reader]) => reader);
+  /** Sends the list to the readers whose last one has a matching version. */
+  #sendList(matches: (listVersion: string) => boolean): void {
+    const isGood = this.#firstList === 'good';
+    const needsList = (listVersion: string): boolean => (isGood || listVersion !== '') && matches(listVersion);
+    if (!this.#audience.isLarge && ![...this.#readers.values()].some(needsList)) return;
+    const list = this.#list();
+    this.#audience.send(
+      (reader) => void (needsList(this.#readers.get(reader)!) && this.#giveList(reader, list)),
+      bytesOf(this.#users?.values() ?? []),
+    );
   }
 
-  #sendList(candidates: readonly RosterReader[]): void {
-    const readers = candidates.filter((reader) => this.#firstList === 'good' || this.#readers.get(reader) !== '');
-    if (readers.length === 0) return;
-    const version = this.#clientVersion;
-    this.#listMessage ??= {
+  #giveList(reader: RosterReader, list: Members): void {
+    this.#readers.set(reader, list.version);
+    reader.session.send(list);
+  }
+
+  #list(): Members {
+    const list = this.#listMessage ?? {
       type: 'members',
       channel: this.channel,
-      version,
+      version: this.#clientVersion,
       complete: this.#isSettled,
       members: this.#users && [...this.#users.values()].map(toPresentMember),
       count: this.#count,
       anonymous: this.#anonymous,
     };
-    for (const reader of readers) {
-      this.#readers.set(reader, version);
-      reader.session.send(this.#listMessage);
-    }
     // most channels have a short list, which is quickly created again
-    if (this.#count <= UNCACHED_MEMBERS_MAX) this.#listMessage = null;
+    if (this.#count > UNCACHED_MEMBERS_MAX) this.#listMessage = list;
+    return list;
   }
+}
+
+function bytesOf(users: Iterable<PresentUser>): number {
+  let bytes = 0;
+  for (const { info, state } of users) bytes += MEMBER_BYTES + info.length + state.length;
+  return bytes;
 }
 
 export function toPresentMember({ user, info, state }: PresentUser): PresentMember {

@@ -1,6 +1,7 @@
 /** The rosters (user lists) that clients of this node see. The channels' owners send updates. */
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
+import type { FanOut } from '../audience.js';
 import { renewInSteps } from '../renewals.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
@@ -13,6 +14,7 @@ type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>
 export class RosterViews {
   readonly #ports: PresencePorts;
   readonly #queries: PresenceQueries;
+  readonly #fanOut: FanOut;
   readonly #views = new Map<string, RosterView>();
   /** Views whose owner has not answered, when to ask the owner again, and how long the wait until then is. */
   readonly #unanswered = new Map<RosterView, { readonly askAgainAt: number; readonly waitMs: number }>();
@@ -22,6 +24,7 @@ export class RosterViews {
   constructor(ports: PresencePorts, queries: PresenceQueries) {
     this.#ports = ports;
     this.#queries = queries;
+    this.#fanOut = { slices: ports.slices, waitingBytes: 0 };
   }
 
   get size(): number {
@@ -34,7 +37,7 @@ export class RosterViews {
 
   /** `knownVersion`: of the list that the client already has; '' for none. */
   watch(reader: RosterReader, knownVersion: string, now: number): void {
-    const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel);
+    const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
     this.#views.set(reader.channel, view);
     this.#unused.delete(view);
     view.add(reader, knownVersion);

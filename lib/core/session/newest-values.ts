@@ -3,7 +3,7 @@
  * If they take too much memory, the keys that have not changed for longest are dropped.
  */
 import type { ServerMessage } from '../../wire/client.js';
-import { type Entry, ephemeralEntry, positionAfter } from '../../wire/entry.js';
+import { copyOf, type Entry, ephemeralEntry, positionAfter } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
 import { parsePosition } from '../../wire/position.js';
 
@@ -27,7 +27,7 @@ export class NewestValues {
   hold(entry: Entry): void {
     if (!this.#positions.has(entry.channel)) this.#positions.set(entry.channel, positionAfter(entry));
     this.#delete(nameOf(entry));
-    this.#values.set(nameOf(entry), copyOf(entry));
+    this.#values.set(nameOf(entry), sharedCopyOf(entry));
     this.#bytes += entry.data.length + FIELDS_BYTES;
     while (this.#bytes > LIMITS.newestValuesBytesMax) this.#delete(this.#values.keys().next().value!);
   }
@@ -67,11 +67,10 @@ function nameOf({ channel, key }: Entry): string {
 }
 
 /** The bytes and the data of an entry keep the whole frame in memory in which it came. */
-function copyOf(entry: Entry): Entry {
+function sharedCopyOf(entry: Entry): Entry {
   let copy = copies.get(entry);
   if (copy === undefined) {
-    const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);
-    copy = { ...entry, buffer: NO_BYTES, start: 0, data };
+    copy = copyOf(entry, NO_BYTES);
     copies.set(entry, copy);
   }
   return copy;

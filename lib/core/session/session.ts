@@ -158,6 +158,7 @@ export class Session {
   /** `now` is only used if the session has subscriptions; otherwise it may be 0. */
   close(code: number, reason: string, now: number): void {
     if (this.state === 'closed') return;
+    for (const reader of this.readers()) this.#ports.feeds.hurry(reader);
     this.sink.close(code, reason);
     this.onClosed(now);
   }
@@ -310,9 +311,16 @@ export class Session {
     return this.#ownReader?.channel === channel ? this.#ownReader : this.#readers?.get(channel);
   }
 
+  /** In a large room messages may still wait for this client. An answer about the channel must not overtake them. */
+  #hurry(channel: string): void {
+    const reader = this.#readerOf(channel);
+    if (reader !== undefined) this.#ports.feeds.hurry(reader);
+  }
+
   #endSubscription(channel: string): void {
     const reader = this.#readerOf(channel);
     if (reader === undefined) return;
+    this.#ports.feeds.hurry(reader);
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
     if (reader.pendingRead > 0) this.sink.charge?.(ABANDONED_READ_COST);
@@ -331,6 +339,7 @@ export class Session {
       if (this.sink.isInDebt === true) return this.refuse(m, rateError());
       if (!this.#ports.permissions.maySubscribe(this, channel)) return this.refuse(m, plainError('forbidden'));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
+      this.#hurry(channel);
       this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
@@ -377,6 +386,7 @@ export class Session {
   }
 
   #publish(ref: number, items: readonly PublishItem[], now: number): void {
+    const channels = items.map(({ channel }) => channel);
     const ports: BatchPorts = {
       user: this.user,
       grants: this.grants,
@@ -388,6 +398,7 @@ export class Session {
         throw error;
       },
       onAnswered: (results) => {
+        for (const channel of channels) this.#hurry(channel);
         if (this.state !== 'closed') this.send({ type: 'published', ref, results });
         this.#onAnswered();
       },

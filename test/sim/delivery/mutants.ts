@@ -202,8 +202,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'an unstored message resets the position of its reader to the beginning',
     edit: {
       file: 'core/feed/feed',
-      find: 'const entry = ephemeralEntry(message, this.#cursor);',
-      replace: 'const entry = ephemeralEntry(message, new Map());',
+      find: 'ephemeralEntry(this.#lasting(message), cursor);',
+      replace: 'ephemeralEntry(this.#lasting(message), new Map());',
     },
     scenarios: ['typing'],
     profiles: [],
