@@ -341,6 +341,7 @@ export class Parts {
       },
       hasPresence: (channel) => ruleOf(this.#options.channels, channel).hasPresence,
       readersOf: (channel) => this.feeds.readersOf(channel),
+      hasOldPeer: () => this.network.hasOldPeer,
       peers: () => this.directory.liveNodes().filter((id) => id !== self),
       hasJoined: () => this.lifecycle.hasJoined,
       servedSlots: () => this.channels.copies.servedSlots(),

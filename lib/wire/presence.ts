@@ -49,8 +49,18 @@ export type PresenceMessage =
   | { type: 'unwatch'; channel: string }
   /** The owner wants to know who reads these channels through the receiver. Repeated every few seconds. */
   | { type: 'track'; items: readonly TrackedChannel[] }
-  /** Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. */
-  | { type: 'readers'; channel: string; version: number; users: readonly PresentUser[]; anonymous: number }
+  /**
+   * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
+   * in `readers-changed` messages, up to the first without it. Wire version 1 ignores that field.
+   */
+  | {
+      type: 'readers';
+      channel: string;
+      version: number;
+      users: readonly PresentUser[];
+      anonymous: number;
+      hasMore?: true;
+    }
   /** What changed since the report with the version `after`: new or changed users, and names of those who left. */
   | {
       type: 'readers-changed';
@@ -60,6 +70,7 @@ export type PresenceMessage =
       users: readonly PresentUser[];
       left: readonly string[];
       anonymous: number;
+      hasMore?: true;
     }
   /**
    * Who is in the channel. Until it is `settled`, some nodes have not reported, so further users may be there. `users` is null
@@ -115,9 +126,18 @@ export function encodePresence(m: PresenceMessage): EncodedMessage {
     case 'track':
       return [102, m.items.map(({ channel, version }) => [channel, version])];
     case 'readers':
-      return [103, m.channel, m.version, m.users.map(packUser), m.anonymous];
+      return [103, m.channel, m.version, m.users.map(packUser), m.anonymous, ...(m.hasMore ? [true] : [])];
     case 'readers-changed':
-      return [104, m.channel, m.after, m.version, m.users.map(packUser), m.left, m.anonymous];
+      return [
+        104,
+        m.channel,
+        m.after,
+        m.version,
+        m.users.map(packUser),
+        m.left,
+        m.anonymous,
+        ...(m.hasMore ? [true] : []),
+      ];
     case 'roster':
       return [105, m.channel, m.version, m.settled, m.users?.map(packUser) ?? null, m.count, m.anonymous];
     case 'roster-changed':
@@ -161,6 +181,7 @@ export function decodePresence(e: EncodedMessage): PresenceMessage {
         version: uint(e[2]),
         users: users(e[3]),
         anonymous: uint(e[4]),
+        ...(e[5] === true && { hasMore: true }),
       };
     case 104:
       return {
@@ -171,6 +192,7 @@ export function decodePresence(e: EncodedMessage): PresenceMessage {
         users: users(e[4]),
         left: names(e[5]),
         anonymous: uint(e[6]),
+        ...(e[7] === true && { hasMore: true }),
       };
     case 105:
       return {

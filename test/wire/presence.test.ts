@@ -10,6 +10,11 @@ const GOLDEN: readonly [PresenceMessage, string][] = [
   [{ type: 'watch', items: [{ channel: 'c', version: 'v.1' }] }, '92649192a163a3762e31'],
   [{ type: 'unwatch', channel: 'c' }, '9265a163'],
   [{ type: 'track', items: [{ channel: 'c', version: 3 }] }, '92669192a16303'],
+  [{ type: 'readers', channel: 'c', version: 3, users: [], anonymous: 0, hasMore: true }, '9667a163039000c3'],
+  [
+    { type: 'readers-changed', channel: 'c', after: 3, version: 4, users: [], left: [], anonymous: 0, hasMore: true },
+    '9868a1630304909000c3',
+  ],
   [
     { type: 'readers', channel: 'c', version: 3, users: [alice], anonymous: 2 },
     '9567a163039194a5616c696365ac7b226e616d65223a2241227da1310502',

@@ -3,11 +3,15 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
 import { Deque } from '../memory/deque.js';
+import { isVisibleClient } from './census.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
+
+/** A larger report is made in parts, between which other channels are served. */
+const PART = LIMITS.presenceReportUsers;
 
 interface LocalUser {
   /** The user's connections that read the channel. Empty while the user may still come back. */
@@ -24,7 +28,11 @@ export class LocalReaders {
   trackedUntil = 0;
   readonly #states: ReaderStates;
   readonly #nextVersion: () => number;
+  /** Readers that were there at the start, and are not counted yet. */
+  readonly #unlisted: object[];
   readonly #users = new Map<string, LocalUser>();
+  /** The users that a complete report has yet to name; null if none is under way. */
+  #unsent: Iterator<string> | null = null;
   /** Users without a connection, and the time at which each counts as gone, earliest first. */
   readonly #leaving = new Map<string, number>();
   /** Number of anonymous readers with a connection. */
@@ -40,8 +48,10 @@ export class LocalReaders {
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
 
-  constructor(channel: string, states: ReaderStates, nextVersion: () => number) {
+  /** `readers`: all that the channel has now. It keeps the array. */
+  constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
     this.channel = channel;
+    this.#unlisted = readers;
     this.#states = states;
     this.#nextVersion = nextVersion;
     this.#version = nextVersion();
@@ -59,11 +69,16 @@ export class LocalReaders {
       this.#leavingAnonymous.shift();
       return;
     }
+    this.#addReader(reader);
+    this.#changed.add(user);
+  }
+
+  #addReader(reader: ClientReader): void {
+    const { user } = reader.session;
     const localUser = this.#users.get(user);
     this.#leaving.delete(user);
     if (localUser !== undefined) localUser.readers.push(reader);
     else this.#users.set(user, { readers: [reader], member: this.#states.describe(user, [reader]) });
-    this.#changed.add(user);
   }
 
   /** The client has unsubscribed. */
@@ -101,53 +116,85 @@ export class LocalReaders {
     if (this.#users.has(user)) this.#changed.add(user);
   }
 
-  /** Sends the changes since the last report. Returns true if it must be called again later. */
-  report(now: number, send: Send): boolean {
-    this.#removeExpired(now);
-    const users: PresentUser[] = [];
-    const left: string[] = [];
-    for (const user of this.#changed) {
-      const localUser = this.#users.get(user);
-      if (localUser === undefined) left.push(user);
-      else users.push(this.#refresh(user, localUser));
-    }
-    this.#changed.clear();
-    if (users.length > 0 || left.length > 0 || this.#anonymousCount !== this.#reportedAnonymous)
-      this.#sendChanges(users, left, send);
+  /** Whether `report` has more to do at once. */
+  get hasMore(): boolean {
+    return this.#unlisted.length > 0 || this.#unsent !== null || this.#changed.size > 0;
+  }
+
+  /** Whether `report` must be called again later. */
+  get isPending(): boolean {
     return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0;
   }
 
-  /** `version`: of the last report that the owner has. If it lacks later ones, sends a complete new one. */
+  /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
+  report(now: number, send: Send): number {
+    if (this.#unlisted.length > 0) return this.list(PART);
+    this.#removeExpired(now);
+    const wasSending = this.#unsent !== null;
+    const { users, left } = this.#takePart();
+    const count = users.length + left.length;
+    if (count === 0 && !wasSending && this.#anonymousCount === this.#reportedAnonymous) return 0;
+    const after = this.#version;
+    send(this.tracker, { type: 'readers-changed', after, users, left, ...this.#nextHead() });
+    return count;
+  }
+
+  /** `version`: of the last report that the owner has. If it lacks later ones, begins a complete new one. */
   syncOwner(version: number, send: Send): void {
     // the later reports may be on their way. If they are lost, the owner names the same version again
     const mayHaveCrossed =
       version >= this.#completeVersion && version < this.#version && version !== this.#namedVersion;
     this.#namedVersion = version;
     if (version === this.#version || mayHaveCrossed) return;
-    const { channel } = this;
-    for (const user of this.#changed) if (this.#users.has(user)) this.#refresh(user, this.#users.get(user)!);
-    const all = Array.from(this.#users.values(), ({ member }) => member);
+    this.list(PART);
     this.#changed.clear();
-    this.#version = this.#nextVersion();
-    this.#completeVersion = this.#version;
-    this.#reportedAnonymous = this.#anonymousCount;
-    const users = all.slice(0, LIMITS.presenceReportUsers);
-    send(this.tracker, { type: 'readers', channel, version: this.#version, users, anonymous: this.#anonymousCount });
-    const rest = all.slice(LIMITS.presenceReportUsers);
-    if (rest.length > 0) this.#sendChanges(rest, [], send);
+    this.#unsent = this.#users.keys();
+    // until all readers are listed, the owner only learns that it has to wait
+    const users = this.#unlisted.length > 0 ? [] : this.#takePart().users;
+    const head = this.#nextHead();
+    this.#completeVersion = head.version;
+    send(this.tracker, { type: 'readers', users, ...head });
   }
 
-  #sendChanges(users: readonly PresentUser[], left: readonly string[], send: Send): void {
-    const { channel } = this;
-    this.#reportedAnonymous = this.#anonymousCount;
-    const max = LIMITS.presenceReportUsers;
-    // at least one message, because only the number of anonymous readers may have changed
-    for (let i = 0; i === 0 || i < users.length || i < left.length; i += max) {
-      const after = this.#version;
-      this.#version = this.#nextVersion();
-      const changes = { users: users.slice(i, i + max), left: left.slice(i, i + max), anonymous: this.#anonymousCount };
-      send(this.tracker, { type: 'readers-changed', channel, after, version: this.#version, ...changes });
+  /** Lists up to this many of the readers that were there at the start. Returns how many. */
+  list(countMax: number): number {
+    const readers = this.#unlisted.splice(Math.max(0, this.#unlisted.length - countMax));
+    for (const reader of readers) {
+      if (!isVisibleClient(reader)) continue;
+      // one that has gone meanwhile has been subtracted already
+      if (reader.session.user === '') this.#connectedAnonymous++;
+      else if (reader.state !== 'gone') this.#addReader(reader);
     }
+    return readers.length;
+  }
+
+  #takePart(): { users: PresentUser[]; left: string[] } {
+    const users: PresentUser[] = [];
+    const left: string[] = [];
+    const take = (user: string): void => {
+      this.#changed.delete(user);
+      const localUser = this.#users.get(user);
+      if (localUser === undefined) left.push(user);
+      else users.push(this.#refresh(user, localUser));
+    };
+    while (this.#unsent !== null && users.length < PART) {
+      const { done, value } = this.#unsent.next();
+      if (done) this.#unsent = null;
+      else take(value);
+    }
+    for (const user of this.#changed) {
+      if (users.length + left.length >= PART) break;
+      take(user);
+    }
+    return { users, left };
+  }
+
+  /** What both kinds of report have. */
+  #nextHead(): { channel: string; version: number; anonymous: number; hasMore?: true } {
+    this.#version = this.#nextVersion();
+    this.#reportedAnonymous = Math.max(0, this.#anonymousCount);
+    const head = { channel: this.channel, version: this.#version, anonymous: this.#reportedAnonymous };
+    return this.#unsent === null ? head : { ...head, hasMore: true };
   }
 
   #refresh(user: string, localUser: LocalUser): PresentUser {
@@ -158,7 +205,7 @@ export class LocalReaders {
 
   #removeExpired(now: number): void {
     for (const [user, goneAt] of this.#leaving) {
-      if (now < goneAt) break;
+      if (now < goneAt || this.#changed.size > PART) break;
       this.#leaving.delete(user);
       this.#delete(user);
     }

@@ -18,7 +18,9 @@ export interface PresencePorts {
   /** False if the option `channels` turns presence off for this channel. */
   hasPresence(channel: string): boolean;
   /** All readers that this node serves: clients and other nodes. */
-  readersOf(channel: string): readonly object[];
+  readersOf(channel: string): object[];
+  /** A node with wire version 1 is in the cluster. */
+  hasOldPeer(): boolean;
   /** Other nodes that read the channel from this one. */
   peersReading(channel: string): readonly NodeId[];
   /** Whether anyone reads the channel through this node. */

@@ -9,7 +9,6 @@ import type { ResultCallback } from '../api.js';
 import { Deque } from '../memory/deque.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
-import { isVisibleClient } from './census.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
@@ -20,7 +19,7 @@ import { ReaderStates } from './reader-states.js';
 import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
-import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES } from './times.js';
+import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, USER_COST } from './times.js';
 import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
@@ -33,6 +32,9 @@ export class ChannelPresence {
   readonly #localReaders = new Map<string, LocalReaders>();
   /** Channels whose readers have changed since the last report. */
   readonly #toReport = new Set<LocalReaders>();
+  /** Channels whose report has further parts. */
+  readonly #unfinished = new Set<LocalReaders>();
+  readonly #finishReports: () => void;
   /** Messages from this node to itself, handled in the next `tick` at the latest. */
   readonly #toSelf = new Deque<PresenceMessage>();
   readonly #backlog: PresenceBacklog;
@@ -61,6 +63,7 @@ export class ChannelPresence {
     this.#views = new RosterViews(this.#ports, this.#queries);
     this.#backlog = new PresenceBacklog(ports.slices, () => this.#handleToSelf(this.#now()));
     this.#report = ports.slices.job(() => this.#reportAll());
+    this.#finishReports = ports.slices.job(() => this.#finishAll());
     this.#renew = ports.slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
   }
 
@@ -175,7 +178,7 @@ export class ChannelPresence {
     // these have timeouts that the backlog does not hold up
     if (m.type === 'track' || m.type === 'readers-ask' || m.type === 'readers-answer')
       return this.#handle(from, m, now);
-    const cost = CHANNEL_COST * Math.max(1, 'items' in m ? m.items.length : 'channels' in m ? m.channels.length : 0);
+    const cost = costOf(m);
     this.#addToBacklog(this.#handleLater(from, m, cost), now, this.#backlog.isOverdue(now) ? 2 * cost : 0);
   }
 
@@ -298,12 +301,30 @@ export class ChannelPresence {
 
   /** Reports do not wait in the backlog, or a user who has moved here would be taken for gone. */
   #reportAll(): Iterable<number, void> {
-    return visitInSteps(this.#toReport, (local) => {
-      const isPending = local.report(this.#now(), this.#ports.send);
-      if (!isPending) this.#toReport.delete(local);
-      this.#handleToSelf(this.#now());
-      return isPending ? CHECK_COST : CHANNEL_COST;
-    });
+    return visitInSteps(this.#toReport, (local) => this.#reportPart(local));
+  }
+
+  /** Returns the cost. */
+  #reportPart(local: LocalReaders): number {
+    const users = local.report(this.#now(), this.#ports.send);
+    if (!local.isPending) this.#toReport.delete(local);
+    this.#finishLater(local);
+    this.#handleToSelf(this.#now());
+    return (local.isPending ? CHECK_COST : CHANNEL_COST) + USER_COST * users;
+  }
+
+  #finishLater(local: LocalReaders): void {
+    if (!local.hasMore) return;
+    this.#unfinished.add(local);
+    this.#finishReports();
+  }
+
+  /** Apart from `#reportAll`, so that the reports of small channels do not wait for it. */
+  *#finishAll(): Generator<number, void> {
+    for (const local of this.#unfinished) {
+      this.#unfinished.delete(local);
+      yield this.#reportPart(local);
+    }
   }
 
   *#sendDue(dueAt: number): Generator<number, void> {
@@ -325,6 +346,7 @@ export class ChannelPresence {
       if (now < local.trackedUntil) continue;
       this.#localReaders.delete(channel);
       this.#toReport.delete(local);
+      this.#unfinished.delete(local);
     }
   }
 
@@ -368,12 +390,22 @@ export class ChannelPresence {
     if (this.#ports.ownerOf(this.#ports.slotOf(channel)) !== from) return;
     let local = this.#localReaders.get(channel);
     if (local === undefined) {
-      local = new LocalReaders(channel, this.#states, this.#nextVersion);
-      for (const reader of this.#ports.readersOf(channel)) if (isVisibleClient(reader)) local.add(reader);
+      local = new LocalReaders(channel, this.#ports.readersOf(channel), this.#states, this.#nextVersion);
       this.#localReaders.set(channel, local);
     }
     local.tracker = from;
     local.trackedUntil = now + PRESENCE_TIMES.leaseMs;
+    // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
+    const isAtOnce = from !== this.#ports.self && this.#ports.hasOldPeer();
+    if (isAtOnce) local.list(Number.POSITIVE_INFINITY);
     local.syncOwner(version, this.#ports.send);
+    while (isAtOnce && local.hasMore) local.report(now, this.#ports.send);
+    this.#finishLater(local);
   }
+}
+
+function costOf(m: PresenceMessage): number {
+  const channels = 'items' in m ? m.items.length : 'channels' in m ? m.channels.length : 0;
+  const users = 'users' in m ? (m.users?.length ?? 0) : 0;
+  return CHANNEL_COST * Math.max(1, channels) + USER_COST * users;
 }

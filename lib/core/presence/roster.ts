@@ -6,13 +6,22 @@
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
-import { PRESENCE_TIMES } from './times.js';
+import type { Slices, Work } from '../slices.js';
+import { visitInSteps } from '../visit-in-steps.js';
+import { CHECK_COST, PRESENCE_TIMES } from './times.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
 
+/** A user as one node last reported it. */
+interface UserReport {
+  readonly node: NodeId;
+  /** The roster's `#epoch` when it came. */
+  readonly epoch: number;
+  readonly member: PresentUser;
+}
+
 interface RosterUser {
-  /** The user as each node last reported it. */
-  readonly reports: Map<NodeId, PresentUser>;
+  reports: readonly UserReport[];
   /** The user as last sent to watchers; null if not sent yet. */
   shown: PresentUser | null;
 }
@@ -21,12 +30,19 @@ interface RosterUser {
 interface Source {
   readonly version: number;
   readonly anonymous: number;
+  /** Its complete report has further parts. */
+  readonly hasMore: boolean;
+  /** Until the last part has come: the node's reports before this epoch are then outdated. 0 if there are none. */
+  readonly replacesBefore: number;
 }
 
 /** A room that was too large to list is listed again below this share of the limit. */
 const LIST_AGAIN_BELOW = 0.9;
+/** More changes than this are not collected, because watchers then get the whole list or only numbers. */
+const CHANGES_MAX = 2 * LIMITS.presenceListedMax;
 
 export interface RosterPorts {
+  readonly slices: Pick<Slices, 'start'>;
   newVersion(): string;
   /** See presence-backlog.ts. */
   handledUpTo(now: number): number;
@@ -46,6 +62,12 @@ export class Roster {
   readonly #users = new Map<string, RosterUser>();
   /** Users with reports that watchers may not know yet. */
   readonly #changed = new Set<string>();
+  /** Some changes were applied without being sent. */
+  #hasSkippedChanges = false;
+  /** Rises whenever all earlier reports of a node become outdated. */
+  #epoch = 0;
+  /** How many searches for outdated reports are under way. */
+  #sweeps = 0;
   /** Users of a lost node, and until when they stay as last sent, earliest first. Then they may be gone or have another state. */
   readonly #lost = new Map<string, number>();
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
@@ -92,18 +114,28 @@ export class Roster {
 
   /** The user is known not to read the channel. */
   lacks(user: string): boolean {
-    return this.#isSettled && !this.#users.has(user);
+    return this.#isSettled && !this.#users.has(user) && !this.#awaitsParts;
+  }
+
+  get #awaitsParts(): boolean {
+    for (const { hasMore } of this.#sources.values()) if (hasMore) return true;
+    return false;
   }
 
   /** Returns false if an earlier report is missing. */
   onReport(from: NodeId, m: RosterReport, now: number): boolean {
     const source = this.#sources.get(from);
-    if (m.type === 'readers') this.#removeAbsent(from, new Set(m.users.map(({ user }) => user)));
-    else if (source === undefined || source.version !== m.after) return false;
-    this.asked.delete(from);
+    if (m.type === 'readers-changed' && source?.version !== m.after) return false;
+    const replacesBefore = source === undefined ? 0 : m.type === 'readers' ? ++this.#epoch : source.replacesBefore;
     if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
     for (const member of m.users) this.#add(from, member);
-    this.#sources.set(from, { version: m.version, anonymous: m.anonymous });
+    if (m.hasMore) {
+      this.#sources.set(from, { version: m.version, anonymous: source?.anonymous ?? 0, hasMore: true, replacesBefore });
+    } else {
+      this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
+      this.asked.delete(from);
+      if (replacesBefore > 0) this.#ports.slices.start(this.#sweep(from, replacesBefore, (user) => this.#change(user)));
+    }
     if (this.#version === '') this.sendDue(now);
     return true;
   }
@@ -116,12 +148,26 @@ export class Roster {
     const until = now + PRESENCE_TIMES.lostMs;
     this.#anonymousMin = { count: this.#anonymous(now), until };
     this.#sources.delete(node);
-    for (const [user, { reports, shown }] of this.#users) {
-      if (!reports.delete(node) || shown === null) continue;
+    const onRemoved = (user: string): void => {
+      if (this.#users.get(user)!.shown === null) return;
       this.#lost.delete(user);
       this.#lost.set(user, until);
-    }
+    };
+    this.#ports.slices.start(this.#sweep(node, ++this.#epoch, onRemoved));
     return true;
+  }
+
+  /** Removes the node's reports from before this epoch. */
+  *#sweep(node: NodeId, epoch: number, onRemoved: (user: string) => void): Work {
+    const isOutdated = (report: UserReport): boolean => report.node === node && report.epoch < epoch;
+    this.#sweeps++;
+    yield* visitInSteps({ size: this.#users.size, values: () => this.#users.entries() }, ([user, rosterUser]) => {
+      if (!rosterUser.reports.some(isOutdated)) return CHECK_COST;
+      rosterUser.reports = withoutNode(rosterUser.reports, node);
+      onRemoved(user);
+      return CHECK_COST;
+    });
+    this.#sweeps--;
   }
 
   /** Returns true if `sendDue` must be called later. */
@@ -138,39 +184,50 @@ export class Roster {
     const now = this.#ports.handledUpTo(calledAt);
     this.#endLost(now);
     if (this.#version === '' && this.asked.size > 0 && now < this.#gatherUntil) return true;
-    const hasSettled = now >= (this.asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
+    const isTime = now >= (this.asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
+    const hasSettled = isTime && (this.#isSettled || !this.#awaitsParts);
     if (this.#version === '' || hasSettled !== this.#isSettled) {
       this.#isSettled = hasSettled;
-      this.#takeChanges(now);
-      this.#sendAll();
-    } else if (now >= this.#nextChangesAt) this.#sendChanges(now);
-    const hasChanges = this.#changed.size > 0 || this.#anonymous(now) !== this.#shownAnonymous;
-    return !hasSettled || hasChanges || this.#lost.size > 0 || now < this.#anonymousMin.until;
+      this.#sendAll(now);
+    } else if (this.#hasSkippedChanges && this.#isListed) this.#sendAll(now);
+    else if (now >= this.#nextChangesAt) this.#sendChanges(now);
+    const hasChanges =
+      this.#changed.size > 0 || this.#hasSkippedChanges || this.#anonymous(now) !== this.#shownAnonymous;
+    return !hasSettled || hasChanges || this.#sweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
   }
 
   #add(from: NodeId, member: PresentUser): void {
     const { user } = member;
+    const report = { node: from, epoch: this.#epoch, member };
     const rosterUser = this.#users.get(user);
-    if (rosterUser === undefined) this.#users.set(user, { reports: new Map([[from, member]]), shown: null });
-    else rosterUser.reports.set(from, member);
+    if (rosterUser === undefined) this.#users.set(user, { reports: [report], shown: null });
+    else if (!rosterUser.reports.some(({ node }) => node === from))
+      rosterUser.reports = [...rosterUser.reports, report];
+    else rosterUser.reports = rosterUser.reports.map((other) => (other.node === from ? report : other));
     this.#lost.delete(user);
-    this.#changed.add(user);
+    this.#change(user);
   }
 
   #remove(from: NodeId, user: string): void {
-    if (this.#users.get(user)?.reports.delete(from)) this.#changed.add(user);
+    const rosterUser = this.#users.get(user);
+    if (!rosterUser?.reports.some(({ node }) => node === from)) return;
+    rosterUser.reports = withoutNode(rosterUser.reports, from);
+    this.#change(user);
   }
 
-  #removeAbsent(from: NodeId, reported: ReadonlySet<string>): void {
-    if (!this.#sources.has(from)) return;
-    for (const user of this.#users.keys()) if (!reported.has(user)) this.#remove(from, user);
+  #change(user: string): void {
+    if (this.#changed.add(user).size <= CHANGES_MAX) return;
+    this.#takeChanges();
+    this.#hasSkippedChanges = true;
   }
 
+  /** Users may still be in the further parts of a report. Of very many, the rest follow with the next calls. */
   #endLost(now: number): void {
+    let left = this.#awaitsParts ? 0 : CHANGES_MAX;
     for (const [user, goneAt] of this.#lost) {
-      if (now < goneAt) break;
+      if (now < goneAt || left-- === 0) break;
       this.#lost.delete(user);
-      this.#changed.add(user);
+      this.#change(user);
     }
   }
 
@@ -184,7 +241,7 @@ export class Roster {
   // updates for watchers
 
   /** Returns the changes since the last call, and marks them as sent. */
-  #takeChanges(now: number): { users: PresentUser[]; left: string[] } {
+  #takeChanges(): { users: PresentUser[]; left: string[] } {
     const users: PresentUser[] = [];
     const left: string[] = [];
     for (const user of this.#changed) {
@@ -202,19 +259,21 @@ export class Roster {
     }
     this.#shownUsers -= left.length;
     this.#changed.clear();
-    this.#shownAnonymous = this.#anonymous(now);
     return { users, left };
   }
 
   #sendChanges(now: number): void {
     const anonymousBefore = this.#shownAnonymous;
-    const { users, left } = this.#takeChanges(now);
-    if (users.length === 0 && left.length === 0 && this.#shownAnonymous === anonymousBefore) return;
+    this.#shownAnonymous = this.#anonymous(now);
+    const { users, left } = this.#takeChanges();
+    const hasOtherUsers = users.length > 0 || left.length > 0 || this.#hasSkippedChanges;
+    if (!hasOtherUsers && this.#shownAnonymous === anonymousBefore) return;
+    this.#hasSkippedChanges = false;
     const { changesMs, changesPerUserMs } = PRESENCE_TIMES;
     this.#nextChangesAt = now + Math.max(changesMs, changesPerUserMs * (this.#shownUsers + this.#shownAnonymous));
     const max = LIMITS.presenceListedMax;
     const isListed = this.#shownUsers <= (this.#isListed ? max : max * LIST_AGAIN_BELOW);
-    if (isListed !== this.#isListed) return this.#sendAll();
+    if (isListed !== this.#isListed) return this.#sendAll(now);
     const after = this.#version;
     this.#version = this.#ports.newVersion();
     const changes = isListed ? { users, left } : { users: [], left: [] };
@@ -224,7 +283,10 @@ export class Roster {
   }
 
   /** Sends the whole roster to all watchers. */
-  #sendAll(): void {
+  #sendAll(now: number): void {
+    this.#takeChanges();
+    this.#hasSkippedChanges = false;
+    this.#shownAnonymous = this.#anonymous(now);
     this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
     this.#version = this.#ports.newVersion();
     this.#sendRoster(this.watchers.keys());
@@ -245,9 +307,13 @@ export class Roster {
   }
 }
 
-function latestOf(reports: ReadonlyMap<NodeId, PresentUser>): PresentUser | null {
+function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[] {
+  return reports.filter((report) => report.node !== node);
+}
+
+function latestOf(reports: readonly UserReport[]): PresentUser | null {
   let latest: PresentUser | null = null;
-  for (const member of reports.values()) if (latest === null || member.stateAt > latest.stateAt) latest = member;
+  for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;
   return latest;
 }
 

@@ -29,6 +29,7 @@ export class Rosters {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       handledUpTo,
       send: ports.send,
+      slices: ports.slices,
     };
     this.#deleteLost = ports.slices.job(() => this.#deleteLostInSteps());
     this.#versionPrefix = ports.random.name(6);

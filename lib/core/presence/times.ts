@@ -42,3 +42,5 @@ export const PRESENCE_TIMES = {
 export const CHECK_COST = 1;
 export const RENEWAL_COST = 4;
 export const CHANNEL_COST = 10;
+/** The cost of one user in a report or a roster. */
+export const USER_COST = 2;

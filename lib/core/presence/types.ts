@@ -5,6 +5,8 @@ import type { PresentUser } from '../../wire/presence.js';
 /** A client's subscription to a channel. */
 export interface ClientReader {
   readonly channel: string;
+  /** `gone` once the subscription has ended. */
+  readonly state: string;
   readonly session: {
     readonly user: string;
     readonly info: string;
