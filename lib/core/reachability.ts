@@ -13,12 +13,17 @@ import { isLive } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
 import type { Placement } from './placement.js';
 import { type Session, SessionReader } from './session/session.js';
+import type { Slices, Work } from './slices.js';
 
 const CHECK_INTERVAL_MS = 500;
 /** A member that is unreachable for this long, and still not suspected, is alive. A node may also search this long at its start. */
 const PATIENCE_MS = 3_000;
 /** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
 const DISCONNECT_AFTER_MS = 5_000;
+
+/** Costs (slices.ts) of checking one reader, and of telling or disconnecting one session. */
+const CHECK_COST = 1;
+const SESSION_COST = 25;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
 const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
@@ -29,6 +34,7 @@ export interface ReachabilityParts {
   readonly membership: Pick<Membership, 'get'>;
   readonly network: Pick<PeerNetwork, 'unreachable'>;
   readonly placement: Pick<Placement, 'table'>;
+  readonly slices: Pick<Slices, 'start'>;
   readonly feeds: Pick<Feeds, 'channels' | 'readersOf'>;
 }
 
@@ -40,6 +46,7 @@ export class Reachability {
   #toldAt = new Map<Session, number>();
   #startedAt: number | undefined;
   #nextCheckAt = 0;
+  #isTelling = false;
 
   /** `onUnreachable` is called again and again while the member stays out of reach. */
   constructor(parts: ReachabilityParts, onUnreachable: (peer: NodeId, url: string) => void) {
@@ -49,7 +56,7 @@ export class Reachability {
 
   /** Needs no timer of its own, because the membership ticks with each probe. */
   tick(now: number): void {
-    if (now < this.#nextCheckAt) return;
+    if (now < this.#nextCheckAt || this.#isTelling) return;
     this.#nextCheckAt = now + CHECK_INTERVAL_MS;
     this.#startedAt ??= now;
     const { table } = this.#parts.placement;
@@ -80,11 +87,17 @@ export class Reachability {
 
   /** The error names no channel, because that would end the subscription, which continues once the link is back. */
   #tell(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): void {
+    this.#isTelling = true;
+    this.#parts.slices.start(this.#tellInSteps(isUnserved, error, now));
+  }
+
+  *#tellInSteps(isUnserved: (reader: FeedReader) => boolean, error: HalodError, now: number): Work {
     const { feeds } = this.#parts;
     const previous = this.#toldAt;
     this.#toldAt = new Map();
     for (const channel of feeds.channels()) {
       for (const reader of feeds.readersOf(channel)) {
+        yield CHECK_COST;
         // a subscription of the app has no other node to try, and the app gets the node's warning
         if (!(reader instanceof SessionReader) || reader.session.isHidden || !isUnserved(reader)) continue;
         this.#toldAt.set(reader.session, previous.get(reader.session) ?? now);
@@ -93,6 +106,8 @@ export class Reachability {
     for (const [session, toldAt] of this.#toldAt) {
       if (toldAt === now) session.send({ type: 'error', error: error.toBody() });
       else if (now - toldAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
+      yield SESSION_COST;
     }
+    this.#isTelling = false;
   }
 }
