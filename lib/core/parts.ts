@@ -8,6 +8,7 @@ import { encodeReplication } from '../wire/replication.js';
 import { encodeRevocations } from '../wire/revocations.js';
 import type { RoutingMessage } from '../wire/routing.js';
 import { slotOf } from '../wire/slot.js';
+import { Enforcement } from './access/enforcement.js';
 import { Permissions } from './access/permissions.js';
 import { Revocations } from './access/revocations.js';
 import { RevocationSpread } from './access/spread.js';
@@ -361,6 +362,8 @@ export class Parts {
   }
 
   #createSpread(): RevocationSpread {
+    const { slices, permissions } = this;
+    const enforcement = new Enforcement({ slices, permissions, sessionsOf: (user) => this.sessions.sessionsOf(user) });
     return new RevocationSpread(this.revocations, {
       // a joining node gets the revocations before it is a member, over an open link, so no URL is needed
       send: (to, message) => {
@@ -374,9 +377,10 @@ export class Parts {
       },
       linked: () => this.network.linked,
       apply: (revocations, now) => {
-        for (const revocation of revocations) this.sessions.enforce(revocation, now);
+        enforcement.enforce(revocations, now);
         this.#ports.revocationsChanged?.();
       },
+      whenApplied: (onApplied) => enforcement.whenDone(onApplied),
     });
   }
 

@@ -26,11 +26,14 @@ export interface SpreadPorts {
   linked(): Iterable<NodeId>;
   /** Enforces entries that are new here: ends the connections and subscriptions that they forbid. */
   apply(entries: readonly Revocation[], now: number): void;
+  /** Calls back once that is done for all entries so far. */
+  whenApplied(onApplied: () => void): void;
 }
 
 /** A call to `revoke` that is not answered yet. */
 interface Pending {
   readonly waitingFor: Set<NodeId>;
+  isAppliedHere: boolean;
   readonly deadlineAt: number;
   /** These two are as in `RevocationResult`, so far. */
   nodes: number;
@@ -55,11 +58,16 @@ export class RevocationSpread {
     const entry = this.#revocations.add(request);
     this.#ports.apply([entry], now);
     const peers = this.#ports.peers();
-    if (peers.length === 0) return answer({ nodes: 1, missing: 0 });
     const req = ++this.#lastReq;
     const deadlineAt = now + REVOKE_TIMES.answerMs;
-    this.#pending.set(req, { waitingFor: new Set(peers), deadlineAt, nodes: 1, missing: 0, answer });
+    const pending = { waitingFor: new Set(peers), isAppliedHere: false, deadlineAt, nodes: 0, missing: 0, answer };
+    this.#pending.set(req, pending);
     for (const peer of peers) this.#ports.send(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
+    this.#ports.whenApplied(() => {
+      pending.isAppliedHere = true;
+      pending.nodes++;
+      this.#finishIfDone(req, pending);
+    });
   }
 
   /** A peer that may have just started needs all revocations before it serves clients. */
@@ -74,7 +82,8 @@ export class RevocationSpread {
       case 'revocations': {
         const added = this.#revocations.merge(m.items);
         if (added.length > 0) this.#ports.apply(added, now);
-        if (m.req > 0) this.#ports.send(from, { type: 'revocations-merged', req: m.req });
+        if (m.req > 0)
+          this.#ports.whenApplied(() => this.#ports.send(from, { type: 'revocations-merged', req: m.req }));
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }
@@ -92,7 +101,7 @@ export class RevocationSpread {
     for (const [req, pending] of [...this.#pending]) {
       if (!pending.waitingFor.delete(peer)) continue;
       pending.missing++;
-      if (pending.waitingFor.size === 0) this.#finish(req, pending);
+      this.#finishIfDone(req, pending);
     }
   }
 
@@ -119,11 +128,14 @@ export class RevocationSpread {
     const pending = this.#pending.get(req);
     if (pending === undefined || !pending.waitingFor.delete(from)) return;
     pending.nodes++;
-    if (pending.waitingFor.size === 0) this.#finish(req, pending);
+    this.#finishIfDone(req, pending);
   }
 
-  #finish(req: number, { nodes, missing, waitingFor, answer }: Pending): void {
-    this.#pending.delete(req);
-    answer({ nodes, missing: missing + waitingFor.size });
+  #finishIfDone(req: number, pending: Pending): void {
+    if (pending.isAppliedHere && pending.waitingFor.size === 0) this.#finish(req, pending);
+  }
+
+  #finish(req: number, { nodes, missing, waitingFor, isAppliedHere, answer }: Pending): void {
+    if (this.#pending.delete(req)) answer({ nodes, missing: missing + waitingFor.size + (isAppliedHere ? 0 : 1) });
   }
 }

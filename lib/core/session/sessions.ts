@@ -4,10 +4,10 @@
  */
 
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
-import { CLOSE, HalodError } from '../../wire/errors.js';
+import { CLOSE } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { Revocation } from '../../wire/revocations.js';
 import { hash32 } from '../../wire/slot.js';
+import { closeIfRevoked } from '../access/enforcement.js';
 import type { Slices, Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import { FairQueue } from './fair-queue.js';
@@ -69,7 +69,7 @@ export class Sessions implements SessionHost {
 
   open(sink: SessionSink, request: SessionRequest, now: number): Session {
     const session = new Session(this, sink, request);
-    if (this.#closeIfRevoked(session, now)) return session;
+    if (closeIfRevoked(session, this.ports.permissions, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
     if (this.ports.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
     // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
@@ -146,34 +146,14 @@ export class Sessions implements SessionHost {
     return Math.ceil((this.admitted.size / successors / this.#sessionsPerSecond) * 1_000);
   }
 
-  /** Ends connections and subscriptions that a new revocation forbids. For a `refresh`, asks the app again. */
-  enforce({ kind, subject }: Revocation, now: number): void {
-    const isAboutUser = kind !== 'token' && subject !== '';
-    for (const session of isAboutUser ? this.#sessionsOf(subject) : [...this.admitted, ...this.#waiting]) {
-      if (kind === 'refresh') session.sink.refresh?.();
-      else if (!this.#closeIfRevoked(session, now)) session.endForbidden();
-    }
-  }
-
-  /** All sessions of a user, found through the readers of the user's own channel. */
-  #sessionsOf(user: string): Session[] {
+  /** Admitted and waiting sessions: for '' all, else those of the user, found through the readers of the user's own channel. */
+  sessionsOf(user: string): Session[] {
+    if (user === '') return [...this.admitted].concat([...this.#waiting]);
     const sessions = [...this.#waiting].filter((session) => session.user === user);
     for (const reader of this.ports.feeds.readersOf(`@${user}`)) {
       if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
     }
     return sessions;
-  }
-
-  /** Closes the session if its token was revoked or the app disconnected its user. Returns whether it did. */
-  #closeIfRevoked(session: Session, now: number): boolean {
-    try {
-      this.ports.permissions.checkNotRevoked(session);
-      return false;
-    } catch (error) {
-      if (!(error instanceof HalodError)) throw error;
-      session.close(error.code === 'unauthorized' ? CLOSE.unauthorized : CLOSE.forbidden, error.message, now);
-      return true;
-    }
   }
 
   /** The table changed, so clients may need new URLs to connect to if this node dies. */

@@ -1,0 +1,98 @@
+/**
+ * Ends the connections and subscriptions that new revocations forbid. Those of one user end at once. To find the others, all
+ * sessions are checked in slices, and one pass serves all revocations that came before it began.
+ */
+import { CLOSE, HalodError } from '../../wire/errors.js';
+import type { Revocation } from '../../wire/revocations.js';
+import type { Session } from '../session/session.js';
+import { COST_PER_SHARE, type Slices } from '../slices.js';
+import type { Permissions } from './permissions.js';
+
+/** Costs (../slices.ts) of checking one session, and of closing it or asking the app about it. */
+const CHECK_COST = 2;
+const CHANGE_COST = 30;
+
+export interface EnforcementPorts {
+  readonly slices: Pick<Slices, 'job' | 'now'>;
+  readonly permissions: Permissions;
+  /** Admitted and waiting ones; for '' those of all users. */
+  sessionsOf(user: string): readonly Session[];
+}
+
+/** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
+type Effect = 'refresh' | 'check';
+
+interface Pass {
+  readonly effects: Set<Effect>;
+  readonly onDone: (() => void)[];
+}
+
+export class Enforcement {
+  readonly #ports: EnforcementPorts;
+  #running: Pass | null = null;
+  #next: Pass | null = null;
+  #calledAt = 0;
+  readonly #run: (budget: number) => void;
+
+  constructor(ports: EnforcementPorts) {
+    this.#ports = ports;
+    this.#run = ports.slices.job(() => this.#checkAll());
+  }
+
+  enforce(revocations: readonly Revocation[], now: number): void {
+    this.#calledAt = now;
+    for (const { kind, subject } of revocations) {
+      const effect = kind === 'refresh' ? 'refresh' : 'check';
+      if (kind !== 'token' && subject !== '') {
+        for (const session of this.#ports.sessionsOf(subject)) this.#apply(effect, session, now);
+      } else {
+        this.#next ??= { effects: new Set(), onDone: [] };
+        this.#next.effects.add(effect);
+      }
+    }
+    if (this.#next !== null) this.#run(COST_PER_SHARE);
+  }
+
+  /** Calls back once all revocations so far are enforced, which is usually at once. */
+  whenDone(onDone: () => void): void {
+    const last = this.#next ?? this.#running;
+    if (last === null) onDone();
+    else last.onDone.push(onDone);
+  }
+
+  *#checkAll(): Generator<number, void> {
+    while (this.#next !== null) {
+      const pass = this.#next;
+      [this.#running, this.#next] = [pass, null];
+      for (const session of this.#ports.sessionsOf('')) {
+        for (const effect of pass.effects)
+          yield this.#apply(effect, session, Math.max(this.#calledAt, this.#ports.slices.now));
+      }
+      this.#running = null;
+      for (const onDone of pass.onDone) onDone();
+    }
+  }
+
+  /** Returns the cost. */
+  #apply(effect: Effect, session: Session, now: number): number {
+    if (session.state === 'closed') return CHECK_COST;
+    if (effect === 'refresh') session.sink.refresh?.();
+    else if (!closeIfRevoked(session, this.#ports.permissions, now)) {
+      session.endForbidden();
+      return CHECK_COST;
+    }
+    return CHANGE_COST;
+  }
+}
+
+/** Closes the session if its token was revoked or the app disconnected its user. Returns whether it did. */
+export function closeIfRevoked(session: Session, permissions: Permissions, now: number): boolean {
+  try {
+    permissions.checkNotRevoked(session);
+    return false;
+  } catch (error) {
+    if (!(error instanceof HalodError)) throw error;
+    session.close(error.code === 'unauthorized' ? CLOSE.unauthorized : CLOSE.forbidden, error.message, now);
+    return true;
+  }
+}
