@@ -52,9 +52,14 @@ export class ChannelMembers {
   /** Returns null if the client already has this version: while two connections overlap, both deliver it. */
   onMessage(m: MembersMessage): MembersChange | null {
     if (!isLater(m.version, this.#version)) return null;
+    const isFirst = this.#version === '';
+    // it was sent to a subscription that the application has closed since
+    if (isFirst && m.type === 'members-changed') return null;
     this.#version = m.version;
-    this.#counts = { count: m.count, anonymous: m.anonymous };
     const previous = this.#members;
+    // a room that was too large to list only seems small while its new owner waits for reports
+    if (!isFirst && previous === null && m.version.endsWith('?') && m.count < this.#counts.count) return null;
+    this.#counts = { count: m.count, anonymous: m.anonymous };
     if (m.type === 'members-changed') return this.#apply([...m.joined, ...m.updated], m.left);
     if (previous !== null && m.members !== null) {
       const present = new Set(m.members.map(({ user }) => user));
