@@ -21,6 +21,8 @@ export class ObservedChannel implements RosterReader {
   readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;
+  /** It has too many users to list, so `#members` stays as it was. */
+  isUnlisted = false;
   #list: 'none' | 'incomplete' | 'complete' = 'none';
   /** The users in the first list were there before the app asked for events. */
   readonly #beginsSilently: boolean;
@@ -42,7 +44,15 @@ export class ObservedChannel implements RosterReader {
 
   /** Until then, a user who is not listed may still be there. */
   get hasCompleteList(): boolean {
-    return this.#list === 'complete';
+    return this.#list === 'complete' && !this.isUnlisted;
+  }
+
+  get users(): Iterable<string> {
+    return this.#members.keys();
+  }
+
+  has(user: string): boolean {
+    return this.#members.has(user);
   }
 
   /** The users, and `OCCUPANCY` if there is any reader. */
@@ -67,7 +77,7 @@ export class ObservedChannel implements RosterReader {
 
   send(m: ServerMessage): void {
     if (m.type === 'members') {
-      // `members` is null if there are too many
+      this.isUnlisted = m.members === null;
       const present = new Set(m.members?.map(({ user }) => user));
       const left =
         m.complete && m.members !== null ? [...this.#members.keys()].filter((user) => !present.has(user)) : [];

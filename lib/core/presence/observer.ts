@@ -307,6 +307,7 @@ export class PresenceObserver {
     this.#lost.handOver(now);
     for (const [observed, doubts] of this.#doubts) {
       if (!this.#served.has(observed.slot)) continue;
+      if (observed.isUnlisted && doubts.has(OCCUPANCY)) this.#tell(observed, { user: OCCUPANCY });
       if (observed.hasCompleteList)
         for (const member of inOrderOfEvents(observed, doubts)) this.#tell(observed, member);
       else this.#repairSoon(now);
@@ -352,6 +353,8 @@ export class PresenceObserver {
 
   #doubtsForNextOwner(observed: ObservedChannel): string[] {
     const unconfirmed = this.#unconfirmedIn(observed);
+    // a node that begins to follow a room without a list cannot see whom the app knows there
+    if (observed.isUnlisted) return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
     // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
     return [
@@ -363,6 +366,10 @@ export class PresenceObserver {
   #snapshotOf(slot: Slot): Snapshot {
     const [connected, occupied, joined]: [string[], string[], { channel: string; user: string }[]] = [[], [], []];
     for (const observed of this.#channelsOf(slot)) {
+      const { channel } = observed;
+      // until the room is listed again, the app keeps the users that earlier owners have named
+      const inherited = observed.isUnlisted ? (this.#doubts.get(observed)?.keys() ?? []) : [];
+      for (const user of inherited) if (user !== OCCUPANCY && !observed.has(user)) joined.push({ channel, user });
       for (const user of observed.subjects) {
         const event = observed.eventAbout({ user });
         if (event?.type === 'connect') connected.push(user);

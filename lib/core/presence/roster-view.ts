@@ -115,6 +115,10 @@ export class RosterView {
     this.version = version;
     this.#isSettled = settled;
     if (settled) this.#firstList = 'good';
+    if (this.#staysUnlisted) {
+      this.#apply([], [], count, anonymous);
+      return this.#checkFirstList();
+    }
     if (isFirst || users === null || oldUsers === null) {
       this.#listMessage = null;
       this.#users = users && new Map(users.map((member) => [member.user, member]));
@@ -139,22 +143,29 @@ export class RosterView {
     return true;
   }
 
+  /** A room that was too large to list only seems small while its new owner waits for reports. */
+  get #staysUnlisted(): boolean {
+    return this.#users === null && !this.#isSettled;
+  }
+
   #apply(users: readonly PresentUser[], left: readonly string[], count: number, anonymous: number): void {
     const current = this.#users;
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
-    for (const member of users) {
+    for (const member of current === null ? [] : users) {
       const old = current?.get(member.user);
       if (old === undefined) joined.push(toPresentMember(member));
       else if (old.state !== member.state || old.info !== member.info) updated.push(toPresentMember(member));
       current?.set(member.user, member);
     }
     const gone = left.filter((user) => current?.delete(user));
-    const counts = { count: current?.size ?? count, anonymous };
+    const counts = this.#staysUnlisted
+      ? { count: Math.max(count, this.#count), anonymous: Math.max(anonymous, this.#anonymous) }
+      : { count: current?.size ?? count, anonymous };
     const isSame = joined.length + updated.length + gone.length === 0 && counts.count === this.#count;
     this.#listMessage = null;
-    if (isSame && anonymous === this.#anonymous) return;
-    [this.#count, this.#anonymous] = [counts.count, anonymous];
+    if (isSame && counts.anonymous === this.#anonymous) return;
+    [this.#count, this.#anonymous] = [counts.count, counts.anonymous];
     const { channel } = this;
     const version = this.#clientVersion;
     // one object for all readers, which is encoded once
