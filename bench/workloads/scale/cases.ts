@@ -2,7 +2,7 @@
 import type { ScaleCase } from './case.js';
 import { crowd, followedUsers, users } from './cases/crowd.js';
 import { events } from './cases/events.js';
-import { fanout } from './cases/fanout.js';
+import { burst, fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
@@ -22,6 +22,7 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   users,
   followedUsers,
   fanout,
+  burst,
   leaving,
   presence,
   events,

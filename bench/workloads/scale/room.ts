@@ -38,9 +38,10 @@ export class Room {
     return room;
   }
 
-  /** Resolves when every reader has got the message. */
-  async publish(): Promise<void> {
-    await this.#bed.call('POST', '/v1/publish', { channel: ROOM_CHANNEL, data: this.#published++ });
+  /** Publishes this many messages in one request. Resolves when every reader has got them. */
+  async publish(count = 1): Promise<void> {
+    const messages = Array.from({ length: count }, () => ({ channel: ROOM_CHANNEL, data: this.#published++ }));
+    await this.#bed.call('POST', '/v1/publish', { messages });
     const expected = this.#published * this.#size;
     await until('all readers get the message', TIMEOUT_MS, async () => (await this.count('delivered')) >= expected);
   }
