@@ -89,9 +89,9 @@ export class Audience<R extends object> {
     }, 0);
   }
 
-  /** Gives the reader its waiting messages ahead of its turn. */
-  hurry(reader: R): void {
-    this.#later?.hurry(reader);
+  /** Gives the reader its waiting messages ahead of its turn, unless they are more than `messagesMax`. */
+  hurry(reader: R, messagesMax = Number.POSITIVE_INFINITY): void {
+    this.#later?.hurry(reader, messagesMax);
   }
 }
 
@@ -142,9 +142,10 @@ class LaterReaders<R> {
     this.#run(mustKeepUp ? 2 * this.size * (MESSAGE_COST + shareOfWrite * READER_COST) : 0);
   }
 
-  hurry(reader: R): void {
+  hurry(reader: R, messagesMax: number): void {
     const place = this.#places.get(reader);
-    while (place !== undefined && this.#isBehind(place)) this.#deliver([place]);
+    if (place === undefined || this.#waiting.end - place.next > messagesMax) return;
+    while (this.#isBehind(place)) this.#deliver([place]);
   }
 
   #isBehind({ next }: Place<R>): boolean {

@@ -89,6 +89,17 @@ test('a waiting message comes before the answer to its publish, and before the e
   t.deepEqual([dataOf(leaving!.sink), dataOf(closed!.sink), dataOf(other!.sink)], [[7], [7], []]);
 });
 
+test('if everybody publishes at once, the answers do not bring all waiting messages with them', (t) => {
+  const { cluster, host, clients } = createRoom(1, { size: 500 });
+  for (const { session } of clients)
+    session.onMessage({ type: 'publish', ref: 1, messages: [{ channel: 'room', data: '7' }] }, cluster.now);
+  host.core.flush(cluster.now);
+  t.true(clients.every(({ sink }) => sink.ofType('published').length === 1));
+  t.true(clients.filter(({ sink }) => sink.entries.length > 0).length <= 200);
+  cluster.run(2_000);
+  t.true(clients.every(({ sink }) => sink.entries.length === 500));
+});
+
 test('the bytes of a waiting message stay as they are when it is deleted', (t) => {
   const { cluster, host, last } = createRoom(1);
   cluster.publish(host, 'room', null, 'picture', undefined, { data: new Uint8Array([1, 2, 3]) });

@@ -100,9 +100,9 @@ export class Feeds {
     if (feed.isEmpty) this.#close(feed);
   }
 
-  /** Gives the reader at once what waits for it in a large room. */
-  hurry(reader: FeedReader): void {
-    this.#feeds.get(reader.channel)?.liveReaders.hurry(reader);
+  /** Gives the reader at once what waits for it in a large room, unless that is more than `messagesMax`. */
+  hurry(reader: FeedReader, messagesMax?: number): void {
+    this.#feeds.get(reader.channel)?.liveReaders.hurry(reader, messagesMax);
   }
 
   hasReaders(channel: string): boolean {

@@ -25,6 +25,9 @@ import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
 import type { Grants, SessionRequest, SessionSink } from './types.js';
 
+/** Messages ahead of a reader's turn are encoded for it alone, which would take long if everybody published at once. */
+const HURRIED_MESSAGES_MAX = 8;
+
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
@@ -311,10 +314,10 @@ export class Session {
     return this.#ownReader?.channel === channel ? this.#ownReader : this.#readers?.get(channel);
   }
 
-  /** In a large room messages may still wait for this client. An answer about the channel must not overtake them. */
+  /** A client that has published to a large room need not wait for its turn to see its own message. */
   #hurry(channel: string): void {
     const reader = this.#readerOf(channel);
-    if (reader !== undefined) this.#ports.feeds.hurry(reader);
+    if (reader !== undefined) this.#ports.feeds.hurry(reader, HURRIED_MESSAGES_MAX);
   }
 
   #endSubscription(channel: string): void {
@@ -339,7 +342,6 @@ export class Session {
       if (this.sink.isInDebt === true) return this.refuse(m, rateError());
       if (!this.#ports.permissions.maySubscribe(this, channel)) return this.refuse(m, plainError('forbidden'));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
-      this.#hurry(channel);
       this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
