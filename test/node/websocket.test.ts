@@ -27,6 +27,25 @@ test('a client that connects as alice is subscribed to @alice', async (t) => {
   t.deepEqual(message.data, { hi: 1 });
 });
 
+test('on a node without keys, a turn takes no more frames than it has time for', async (t) => {
+  const node = await startNode(t);
+  const open = (i: number) => new TestSocket(t, `${node.url}/v1/ws?user=u${i}`).opened();
+  const clients = await Promise.all(Array.from({ length: 20 }, (_, i) => open(i)));
+  const { ports } = node.core.sessions;
+  const store = ports.publish;
+  let [inTurn, inTurnMax] = [0, 0];
+  ports.publish = (...args) => {
+    if (++inTurn === 1) setImmediate(() => (inTurn = 0));
+    inTurnMax = Math.max(inTurnMax, inTurn);
+    // uses up the time of a turn
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6);
+    store(...args);
+  };
+  for (const client of clients) client.send({ type: 'publish', ref: 1, messages: [{ channel: 'room', data: 1 }] });
+  await Promise.all(clients.map((client) => client.waitFor('published')));
+  t.true(inTurnMax <= 3, `${inTurnMax} in one turn`);
+});
+
 test('the query of the URL can replace the messages `connect` and `subscribe`', async (t) => {
   const node = await startNode(t);
   await post(node, '/v1/publish', { channel: 'room', data: 1 });

@@ -19,7 +19,7 @@ export abstract class ClientConnection extends SocketWriter implements Pingable,
   protected session: Session | null = null;
   /** Known before `session`, which may send missed messages while it opens. */
   protected user = '';
-  /** The quotas that the connection uses; null for apps, and after the end. */
+  /** The quotas that the connection uses; null for apps with the API key, and after the end. */
   protected allowance: Allowance | null;
   /** Null unless values wait for a client that reads too slowly. */
   protected newestValues: NewestValues | null = null;

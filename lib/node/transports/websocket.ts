@@ -335,7 +335,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     try {
       const address = this.allowance?.address ?? '';
       this.allowance?.admit(access, 'connection');
-      if (access.grants.isApp) this.allowance = null;
+      // a node without keys cannot tell the app from a crowd of clients, so all share the time of a turn
+      if (access.grants.isApp && !context.authenticator.trustsEveryone) this.allowance = null;
       startOf = startPositionsOf(upgrade.after ?? 'now', [...upgrade.channels, ...ownChannel]);
       const ownStart = user === '' ? {} : { after: after ?? startOf(`@${user}`) };
       const { directUrlOf } = upgrade;
