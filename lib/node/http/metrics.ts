@@ -4,6 +4,7 @@ import type { ChannelStats } from '../../core/api.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceStatus } from '../sources/status.js';
 import type { Stats } from '../stats.js';
+import { avoidListingConnections } from './process-metrics.js';
 
 type CounterName = { [K in keyof Stats]: Stats[K] extends number ? K : never }[keyof Stats];
 
@@ -108,6 +109,10 @@ export class Metrics {
     const registry = new Registry();
     const registers = [registry];
     collectDefaultMetrics({ register: registry });
+    avoidListingConnections(registry, () => {
+      const { webSockets, streams, polls, tunnels } = this.#context.stats;
+      return webSockets + streams + polls + tunnels;
+    });
     const counters = new Map<string, Counter>();
     for (const [name, help, , labels] of COUNTERS) {
       if (!counters.has(name)) {
