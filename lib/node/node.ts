@@ -68,7 +68,7 @@ export class Node extends AppCalls {
   readonly #usage = new Usage(this.stats);
   readonly #createCore: CreateCore;
   readonly #random = new CryptoRandom();
-  readonly #pinger = new Pinger();
+  readonly #pinger = new Pinger(() => this.#core.slices);
   readonly #listeners: Listeners;
   readonly #scheduler: Scheduler;
   readonly #writes: WriteQueue;

@@ -38,7 +38,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
   const gate = new AppGate({}, { warn: () => {}, permissions: () => permissions });
   const authenticator = new Authenticator(options, gate, {
     stats,
-    expiry: new TokenExpiry(),
+    expiry: new TokenExpiry(() => new Slices(() => {})),
     permissions: () => permissions,
     warn: () => {},
   });

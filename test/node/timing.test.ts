@@ -1,6 +1,7 @@
 /** Small parts of a node: pings, the expiry of tokens, random numbers, log and scheduler. */
 import test from 'ava';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
+import { Slices } from '../../lib/core/slices.js';
 import { createLog, escapeControls } from '../../lib/node/log.js';
 import { CryptoRandom } from '../../lib/node/random.js';
 import { Scheduler } from '../../lib/node/scheduler.js';
@@ -36,7 +37,7 @@ class FakeConnection {
 }
 
 test('every connection is pinged once a round, and those that do not answer time out', (t) => {
-  const pinger = new Pinger();
+  const pinger = new Pinger(() => new Slices(() => {}));
   t.teardown(() => pinger.stop());
   const connections = Array.from({ length: 100 }, (_, i) => new FakeConnection(i % 2 === 0));
   for (const connection of connections) pinger.add(connection);
@@ -50,8 +51,29 @@ test('every connection is pinged once a round, and those that do not answer time
   t.true(connections.every((each) => each.pings <= 2));
 });
 
+test('if thousands of clients fall silent or lose their tokens at once, a turn handles only a few', (t) => {
+  const slices = new Slices(() => {});
+  const [pinger, expiry] = [new Pinger(() => slices), new TokenExpiry(() => slices)];
+  t.teardown(() => [pinger.stop(), expiry.stop()]);
+  const connections = Array.from({ length: 5_000 }, () => new FakeConnection(false));
+  let warnings = 0;
+  for (const connection of connections) {
+    pinger.add(connection);
+    expiry.add({ onTokenExpiry: () => void warnings++ }, { grants: { ...ALL_GRANTS, expiresAt: 0 }, keyId: '' });
+  }
+  const handled = () => warnings + connections.filter(({ timeouts }) => timeouts > 0).length;
+  for (let ticks = 0; ticks < TICKS_PER_ROUND && handled() === 0; ticks++) pinger.tick();
+  expiry.tick(6_000);
+  for (let turns = 0, before = 0; turns < 1_000 && slices.hasWork; turns++) {
+    t.true(handled() - before <= 100);
+    before = handled();
+    slices.run(0);
+  }
+  t.is(handled(), 5_000 + 5_000 / TICKS_PER_ROUND);
+});
+
 test('an expired token causes one warning, and closes the connection unless the client sends a new one', (t) => {
-  const expiry = new TokenExpiry();
+  const expiry = new TokenExpiry(() => new Slices(() => {}));
   t.teardown(() => expiry.stop());
   const calls: string[] = [];
   const named = (name: string) => ({

@@ -27,7 +27,7 @@ export class AccessControl {
   readonly revoker: Revoker;
   readonly #options: NodeOptions;
   readonly #ports: AccessControlPorts;
-  readonly #expiry = new TokenExpiry();
+  readonly #expiry = new TokenExpiry(() => this.#ports.core().slices);
   readonly #gate: AppGate;
   readonly #publishHook: PublishHook;
   readonly #authenticator: Authenticator;

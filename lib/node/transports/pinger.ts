@@ -2,6 +2,7 @@
  * Finds dead connections by pinging them. Connections are spread over as many buckets as a round of pings has seconds, so
  * that one timer is enough for all of them and the load is even.
  */
+import type { Slices, Work } from '../../core/slices.js';
 import { LIMITS } from '../../wire/limits.js';
 
 export interface Pingable {
@@ -22,8 +23,11 @@ const TICK_MS = 1_000;
 const BUCKETS = Math.round(LIMITS.clientPingMs / TICK_MS);
 /** A client has this many ticks to answer a ping. */
 const PONG_TICKS = Math.round(LIMITS.clientPongMs / TICK_MS);
+/** The cost (core/slices.ts) of ending one connection. */
+const TIMEOUT_COST = 30;
 
 export class Pinger {
+  readonly #slices: () => Pick<Slices, 'start'>;
   readonly #buckets = Array.from({ length: BUCKETS }, () => new Set<Pingable>());
   readonly #timer: NodeJS.Timeout;
   /** The bucket that was pinged last. */
@@ -31,7 +35,8 @@ export class Pinger {
   /** The bucket for the next connection. */
   #nextBucket = 0;
 
-  constructor() {
+  constructor(slices: () => Pick<Slices, 'start'>) {
+    this.#slices = slices;
     this.#timer = setInterval(() => this.tick(), TICK_MS);
     this.#timer.unref();
   }
@@ -52,9 +57,9 @@ export class Pinger {
       connection.alive = false;
       connection.ping();
     }
-    for (const connection of this.#buckets[(this.#current + BUCKETS - PONG_TICKS) % BUCKETS]!) {
-      if (!connection.alive) connection.onPingTimeout();
-    }
+    const due = this.#buckets[(this.#current + BUCKETS - PONG_TICKS) % BUCKETS]!;
+    const silent = [...due].filter(({ alive }) => !alive);
+    if (silent.length > 0) this.#slices().start(timeOut(silent, due));
   }
 
   /** Notifies all clients that the node is stopping, and closes their connections. */
@@ -69,5 +74,13 @@ export class Pinger {
 
   stop(): void {
     clearInterval(this.#timer);
+  }
+}
+
+/** In slices, because a network that fails silences all its clients at once. */
+function* timeOut(silent: readonly Pingable[], open: ReadonlySet<Pingable>): Work {
+  for (const connection of silent) {
+    if (!connection.alive && open.has(connection)) connection.onPingTimeout();
+    yield TIMEOUT_COST;
   }
 }

@@ -1,4 +1,6 @@
 /** Tracks when the tokens of connections expire. One timer serves all of them. */
+import type { Slices, Work } from '../../core/slices.js';
+import { visitInSteps } from '../../core/visit-in-steps.js';
 import { CLOCK_SKEW_MS, type Principal } from '../auth/tokens.js';
 
 export interface TokenBearer {
@@ -9,6 +11,10 @@ export interface TokenBearer {
 /** How long the client has to send a new token. */
 const NEW_TOKEN_TIMEOUT_MS = 15_000;
 
+/** Costs (core/slices.ts) of checking one deadline, and of warning or closing one connection. */
+const CHECK_COST = 0.1;
+const EXPIRY_COST = 40;
+
 interface Deadline {
   readonly keyId: string;
   /** Milliseconds since 1970: when the token expires or, after the warning, when the connection is closed. */
@@ -18,7 +24,12 @@ interface Deadline {
 
 export class TokenExpiry {
   readonly #deadlines = new Map<TokenBearer, Deadline>();
+  readonly #slices: () => Pick<Slices, 'start'>;
   #timer: NodeJS.Timeout | null = null;
+
+  constructor(slices: () => Pick<Slices, 'start'>) {
+    this.#slices = slices;
+  }
 
   /** Call it again when the client has sent a new token. */
   add(connection: TokenBearer, { grants, keyId }: Pick<Principal, 'grants' | 'keyId'>): void {
@@ -37,8 +48,14 @@ export class TokenExpiry {
   }
 
   tick(now: number): void {
-    for (const [connection, deadline] of this.#deadlines) {
-      if (deadline.at > now) continue;
+    this.#slices().start(this.#expire(now));
+  }
+
+  /** In slices, because all tokens expire at once when their key is removed. */
+  #expire(now: number): Work {
+    const deadlines = this.#deadlines;
+    return visitInSteps({ size: deadlines.size, values: () => deadlines.entries() }, ([connection, deadline]) => {
+      if (deadline.at > now) return CHECK_COST;
       if (deadline.warned) {
         this.#deadlines.delete(connection);
         connection.onTokenExpiry(false);
@@ -47,7 +64,8 @@ export class TokenExpiry {
         deadline.warned = true;
         connection.onTokenExpiry(true);
       }
-    }
+      return EXPIRY_COST;
+    });
   }
 
   stop(): void {
