@@ -2,6 +2,7 @@
 import test from 'ava';
 import type { HistoryResult } from '../../lib/core/api.js';
 import type { ChannelsOptions } from '../../lib/core/channel/options.js';
+import { statePage } from '../../lib/core/history/state-pages.js';
 import type { AppendResult } from '../../lib/core/types.js';
 import { type NewMessage, shownFieldsOf } from '../../lib/wire/entry.js';
 import { TestCluster, type TestNode } from './cluster.js';
@@ -239,6 +240,44 @@ test('deleting a message removes its key, and deleting all clears the state, eve
   t.deepEqual(cluster.state(), {});
   for (const { core } of cluster.live)
     t.false(Buffer.concat(Array.from(core.channels.backup(), (r) => Buffer.from(r))).includes('secret'));
+});
+
+/** One node with a channel of this many keys, nearly all of which have left the history. */
+function withManyKeys(count: number) {
+  const cluster = new Cluster(1, { keyLimits: [{ pattern: '*', keys: count }] });
+  const { core } = cluster.live[0]!;
+  const send = (data: unknown, id?: string, kind?: 'deletion', fields?: Partial<NewMessage>) =>
+    cluster.publish(cluster.live[0]!, 'room', data, id, kind, fields);
+  for (let i = 0; i < count; i++) send('secret', `id${i}`, undefined, { key: `k${i}` });
+  cluster.run(2_000);
+  return { cluster, core, keys: core.channels.store.keys, send };
+}
+
+test('clearing many keys takes several turns, but no call sees one of them meanwhile', (t) => {
+  const { cluster, core, keys, send } = withManyKeys(3_000);
+  send(null, undefined, 'deletion');
+  t.true(keys.count > 2_900);
+  t.deepEqual(
+    statePage(core.channels.store, 'room', '')!.entries.filter(({ data }) => data !== 'null'),
+    [],
+  );
+  const newKeys = Array.from({ length: 200 }, (_, i) => send(1, undefined, undefined, { key: `new${i}` }));
+  const again = send(1, undefined, undefined, { key: 'k2000', ifAbsent: true });
+  t.true(keys.count > 2_500);
+  t.false(Buffer.concat(Array.from(core.channels.backup(), (r) => Buffer.from(r))).includes('secret'));
+  cluster.run(1_000);
+  t.true([...newKeys, again].every(({ result }) => result?.ok));
+  t.is(Object.keys(cluster.state()).length, 201);
+  t.is(keys.count, 201);
+});
+
+test('among many keys, a deletion finds the one with its id, unless that was set again', (t) => {
+  const { cluster, send } = withManyKeys(1_500);
+  send(2, 'later', undefined, { key: 'k8' });
+  for (const id of ['id7', 'id8', 'id1400']) send(id, undefined, 'deletion');
+  cluster.run(1_000);
+  const state = cluster.state();
+  t.deepEqual([Object.keys(state).length, state.k7, state.k8, state.k1400], [1_498, undefined, 2, undefined]);
 });
 
 test('the state shows the committed value while a newer one waits for its copies', (t) => {

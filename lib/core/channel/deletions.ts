@@ -6,8 +6,9 @@ import type { Deduplicator } from './deduplicator.js';
 import { type Entries, editOf } from './entries.js';
 import type { KeyStore } from './key-store.js';
 
-/** The cost of erasing an entry: see ../slices.ts. */
+/** Costs (../slices.ts) of erasing an entry in its channel, and one that is kept as the value of a key. */
 const ERASE_COST = 3;
+const ERASE_KEPT_COST = 10;
 
 export class Deletions {
   readonly #entries: Entries;
@@ -26,7 +27,7 @@ export class Deletions {
 
   /** Number of entries whose data this process has erased. */
   get erased(): number {
-    return this.#erased;
+    return this.#erased + this.#keys.erased;
   }
 
   /** Number of deletions that are held. */
@@ -45,7 +46,7 @@ export class Deletions {
     const clearedBefore = channel.deletionNaming(null)?.stamp ?? 0;
     channel.addDeletion({ stamp, id, askedAt });
     if (id === null) this.#deduplicator.freeIds(channel, stamp);
-    this.#erased += this.#keys.onDeletion(channel.name, id, stamp);
+    this.#keys.onDeletion(channel.name, id, stamp);
     if (id === null) return this.#slices.start(this.#clear(channel, clearedBefore, stamp));
     for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
   }
@@ -60,6 +61,7 @@ export class Deletions {
       this.#eraseIfDeleted(channel, address);
       yield ERASE_COST;
     }
+    while (this.#keys.clearNext(channel.name)) yield ERASE_KEPT_COST;
   }
 
   /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that no reader gets it meanwhile. */

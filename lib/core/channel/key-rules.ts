@@ -15,12 +15,27 @@ const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
 const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited; set the key again');
 
 /** Null if the message may be stored. */
-export function refusalOfKey({ keys }: ChannelStore, key: string, entry: Entry): AppendResult | null {
+export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
   if (entry.while !== undefined && (entry.user === '' || entry.user === ANONYMOUS)) return NEEDS_USER;
+  if (entry.ifAbsent && isSet(store, entry.channel, key)) return KEY_EXISTS;
+  for (;;) {
+    const refused = refusalOfSize(store, key, entry);
+    // values that are deleted but not erased yet take no room
+    if (refused === null || !store.keys.clearNext(entry.channel)) return refused;
+  }
+}
+
+/** Clearing a channel takes several turns, but counts at once. */
+function isSet(store: ChannelStore, channel: string, key: string): boolean {
+  const { length = 0, stamp = 0 } = store.keys.of(channel)?.newestOf(key) ?? {};
+  const clearedBefore = store.channel(channel)?.deletionNaming(null)?.stamp ?? 0;
+  return length > 0 && stamp >= Math.max(clearedBefore, store.keys.clearingBefore(channel));
+}
+
+function refusalOfSize({ keys }: ChannelStore, key: string, entry: Entry): AppendResult | null {
   const ofChannel = keys.of(entry.channel);
   const old = ofChannel?.newestOf(key);
   const hasValue = old !== undefined && old.length > 0;
-  if (entry.ifAbsent && hasValue) return KEY_EXISTS;
   const isRemoval = entry.data === 'null';
   const limit = keys.limitOf(entry.channel);
   if (!hasValue && !isRemoval && (ofChannel?.count ?? 0) >= limit)

@@ -22,6 +22,12 @@ export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'repla
   readonly value: Entry | undefined;
 }
 
+interface Clearing {
+  readonly before: number;
+  readonly unchecked: Iterator<Kept, undefined>;
+  left: number;
+}
+
 export class KeyStore {
   /** By channel and key, or by channel and edited message. */
   readonly disputes = new Map<string, Dispute>();
@@ -30,12 +36,15 @@ export class KeyStore {
   /** The kept entries of each slot, by rising number. */
   readonly #slots = new Map<Slot, Set<Kept>>();
   readonly #withBound = new Set<Keys>();
+  /** By channel. */
+  readonly #clearings = new Map<string, Clearing>();
   readonly #reader = new EntryReader();
   #lastNumber = 0;
   #bytes = 0;
   /** Memory that the keys take once all their values are kept. */
   #reservedBytes = 0;
   #count = 0;
+  #erased = 0;
   #wasUsed = false;
 
   constructor(options: ChannelsOptions) {
@@ -50,6 +59,11 @@ export class KeyStore {
   /** Number of keys that have a value. */
   get count(): number {
     return this.#count;
+  }
+
+  /** Number of kept entries that deletions have erased. */
+  get erased(): number {
+    return this.#erased;
   }
 
   get all(): Iterable<Keys> {
@@ -123,17 +137,45 @@ export class KeyStore {
     return this.#keep(key, entry, isDeleted || entry.isErased);
   }
 
-  /** Erases the kept entries that a deletion applies to. Returns their number. */
-  onDeletion(channel: string, id: string | null, stamp: number): number {
-    let erased = 0;
-    for (const [key, kept] of [...(this.of(channel)?.kept ?? [])]) {
-      if (id !== null && kept.id !== id) continue;
-      const entry = this.read(kept);
-      if (entry.isErased || entry.stamp >= stamp) continue;
-      this.#keep(key, entry, true);
-      erased++;
+  /** Erases the kept entries that a deletion applies to. If it clears the channel, that only begins: call `clearNext` until it ends. */
+  onDeletion(channel: string, id: string | null, stamp: number): void {
+    const keys = this.of(channel);
+    if (keys === undefined) return;
+    if (id !== null) for (const key of keys.keptWithId(id)) this.#eraseIfOlder(keys.kept.get(key)!, stamp);
+    else {
+      const before = Math.max(stamp, this.clearingBefore(channel));
+      this.#clearings.set(channel, { before, unchecked: keys.kept.values(), left: keys.kept.size });
     }
-    return erased;
+  }
+
+  /** While the channel is being cleared, kept values before this stamp are deleted, but may not be erased yet. Otherwise 0. */
+  clearingBefore(channel: string): number {
+    return this.#clearings.get(channel)?.before ?? 0;
+  }
+
+  /** Erases one more value of a channel that is being cleared. Returns false if there is none. */
+  clearNext(channel: string): boolean {
+    const clearing = this.#clearings.get(channel);
+    // entries that are kept meanwhile come last, so the count ends it
+    const kept = clearing !== undefined && clearing.left-- > 0 ? clearing.unchecked.next().value : undefined;
+    if (kept === undefined) this.#clearings.delete(channel);
+    else this.#eraseIfOlder(kept, clearing!.before);
+    return kept !== undefined;
+  }
+
+  /** Call it before a kept entry is shown or copied, and use the one that it returns. */
+  erasedIfCleared(kept: Kept): Kept {
+    if (this.#clearings.size === 0) return kept;
+    return this.#eraseIfOlder(kept, this.clearingBefore(this.read(kept).channel));
+  }
+
+  #eraseIfOlder(kept: Kept, stamp: number): Kept {
+    const entry = this.read(kept);
+    if (entry.isErased || entry.stamp >= stamp) return kept;
+    const [channel, key] = [entry.channel, entry.tagged!.key!];
+    this.#keep(key, entry, true);
+    this.#erased++;
+    return this.of(channel)!.kept.get(key)!;
   }
 
   /** A duplicate does not count, unless it became the value before it was recognised. */
@@ -175,7 +217,7 @@ export class KeyStore {
     const keys = this.of(channel)!;
     this.#unkeep(keys, key);
     const kept = { version, id: messageIdOf(copy), bytes, number: ++this.#lastNumber };
-    keys.kept.set(key, kept);
+    keys.keep(key, kept);
     this.#slots.set(keys.slot, (this.#slots.get(keys.slot) ?? new Set<Kept>()).add(kept));
     this.#bytes += bytes.length;
     return isNew;
@@ -191,7 +233,7 @@ export class KeyStore {
   }
 
   toEntry(kept: Kept): Entry {
-    const entry = this.read(kept);
+    const entry = this.read(this.erasedIfCleared(kept));
     return entry.toEntry(entry.log, entry.channel, '');
   }
 
@@ -206,7 +248,7 @@ export class KeyStore {
   #unkeep(keys: Keys, key: string): void {
     const kept = keys.kept.get(key);
     if (kept === undefined) return;
-    keys.kept.delete(key);
+    keys.unkeep(key);
     this.#bytes -= kept.bytes.length;
     const ofSlot = this.#slots.get(keys.slot)!;
     ofSlot.delete(kept);

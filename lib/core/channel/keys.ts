@@ -7,6 +7,9 @@ import type { Slot } from '../../wire/ids.js';
 /** Heap bytes of a key, with its places in the maps. */
 export const KEY_BYTES = 500;
 
+/** Up to this many kept entries are searched one by one for an id. */
+const UNINDEXED_MAX = 1_000;
+
 /** The newest entry of a key, which may still be in its channel or only be kept. */
 export interface Newest {
   readonly key: string;
@@ -31,7 +34,9 @@ export class Keys {
   readonly slot: Slot;
   /** How many keys may have a value. */
   readonly limit: number;
-  readonly kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, Kept>();
+  /** The keys of kept entries, by their id. Different users may use the same id. Null until the channel has many. */
+  #keptById: Map<string, readonly string[]> | null = null;
   /** In the order of their versions, unless `#isInOrder` is false. */
   #newest = new Map<string, Newest>();
   #isInOrder = true;
@@ -70,6 +75,36 @@ export class Keys {
     return this.#bound;
   }
 
+  get kept(): ReadonlyMap<string, Kept> {
+    return this.#kept;
+  }
+
+  /** The key must have no kept entry. */
+  keep(key: string, kept: Kept): void {
+    this.#kept.set(key, kept);
+    if (this.#keptById !== null) this.#index(key, kept);
+    else if (this.#kept.size > UNINDEXED_MAX) for (const [other, ofOther] of this.#kept) this.#index(other, ofOther);
+  }
+
+  #index(key: string, { id }: Kept): void {
+    this.#keptById ??= new Map();
+    this.#keptById.set(id, [...(this.#keptById.get(id) ?? []), key]);
+  }
+
+  unkeep(key: string): void {
+    const { id } = this.#kept.get(key)!;
+    this.#kept.delete(key);
+    const others = this.#keptById?.get(id)?.filter((other) => other !== key) ?? [];
+    if (others.length > 0) this.#keptById!.set(id, others);
+    else this.#keptById?.delete(id);
+  }
+
+  /** The keys whose kept entry has this id. */
+  keptWithId(id: string): readonly string[] {
+    if (this.#keptById !== null) return this.#keptById.get(id) ?? [];
+    return [...this.#kept].filter(([, kept]) => kept.id === id).map(([key]) => key);
+  }
+
   newestOf(key: string): Newest | undefined {
     return this.#newest.get(key);
   }
@@ -81,12 +116,16 @@ export class Keys {
     if (old !== undefined) {
       // the same entry comes again without its data if it was deleted
       if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
-      this.forget(old);
+      this.#release(old);
+    }
+    // an erased entry keeps its place, or all keys would have to be sorted again
+    if (old?.version !== version) {
+      this.#newest.delete(key);
+      if (version < this.#lastVersion) this.#isInOrder = false;
+      else this.#lastVersion = version;
     }
     this.#newest.set(key, entry);
     this.#bytes += KEY_BYTES + length;
-    if (version < this.#lastVersion) this.#isInOrder = false;
-    else this.#lastVersion = version;
     if (length === 0) this.#removed.add(entry);
     else if (boundTo !== undefined) this.#bound.set(key, boundTo);
     return true;
@@ -94,6 +133,10 @@ export class Keys {
 
   forget(entry: Newest): void {
     this.#newest.delete(entry.key);
+    this.#release(entry);
+  }
+
+  #release(entry: Newest): void {
     this.#removed.delete(entry);
     this.#bound.delete(entry.key);
     this.#bytes -= KEY_BYTES + entry.length;

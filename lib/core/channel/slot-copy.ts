@@ -98,8 +98,9 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
   for (const kept of keys.keptIn(slot.number)) {
     if (kept.number <= last) continue;
     last = kept.number;
-    if (ofOwnLog === undefined || !hasValue(ofOwnLog, keys.read(kept)))
-      pieces.addBytes(kept.bytes, 0, kept.bytes.length);
+    const current = keys.erasedIfCleared(kept);
+    if (ofOwnLog === undefined || !hasValue(ofOwnLog, keys.read(current)))
+      pieces.addBytes(current.bytes, 0, current.bytes.length);
     if (pieces.length >= until) break;
   }
   for (const ofLog of progress) ofLog.onKeptSent(last);
