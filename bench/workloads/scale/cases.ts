@@ -4,7 +4,7 @@ import { crowd, followedUsers, users } from './cases/crowd.js';
 import { events } from './cases/events.js';
 import { burst, fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
-import { fewKeys, manyKeys } from './cases/keys.js';
+import { clearedKeys, fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
 import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
 import { backup, handover, joining, newChannels } from './cases/moving-history.js';
@@ -36,6 +36,7 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   clearing,
   fewKeys,
   manyKeys,
+  clearedKeys,
   backup,
   newChannels,
   handover,
