@@ -19,7 +19,7 @@ const READER_COST = 20;
 const MESSAGE_COST = 0.2;
 
 /** Gives one message to one reader. It may be called much later, so it must not depend on anything that changes, nor send another. */
-export type Message<R> = (reader: R) => void;
+type Message<R> = (reader: R) => void;
 
 /** What audiences share. */
 export interface FanOut {

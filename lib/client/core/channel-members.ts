@@ -51,46 +51,40 @@ export class ChannelMembers {
 
   /** Returns null if the client already has this version: while two connections overlap, both deliver it. */
   onMessage(m: MembersMessage): MembersChange | null {
-    if (!isLater(m.version, this.#version)) return null;
-    const isFirst = this.#version === '';
-    // it was sent to a subscription that the application has closed since
-    if (isFirst && m.type === 'members-changed') return null;
+    const isList = m.type === 'members';
+    // a change before the first list was sent to a subscription that the application has closed since
+    if (!isLater(m.version, this.#version) || (!isList && this.#version === '')) return null;
     this.#version = m.version;
-    const previous = this.#members;
-    // a room that was too large to list only seems small while its new owner waits for reports
-    if (!isFirst && previous === null && m.version.endsWith('?') && m.count < this.#counts.count) return null;
-    this.#counts = { count: m.count, anonymous: m.anonymous };
-    if (m.type === 'members-changed') return this.#apply([...m.joined, ...m.updated], m.left);
-    if (previous !== null && m.members !== null) {
-      const present = new Set(m.members.map(({ user }) => user));
-      // `complete`: all nodes with readers have reported to the channel's owner
-      return this.#apply(m.members, m.complete ? [...previous.keys()].filter((user) => !present.has(user)) : []);
-    }
-    // no events for the first list, nor for one that is too long to send
-    this.#members = m.members && new Map(m.members.map((member) => [member.user, member]));
-    return { joined: [], updated: [], left: [] };
-  }
-
-  /** Updates the list, and returns what was really new to the client. */
-  #apply(present: readonly PresentMember[], gone: readonly string[]): MembersChange {
     const members = this.#members;
+    // a room that was too large to list only seems small while its new owner waits for reports
+    if (members === null && m.version.endsWith('?') && m.count < this.#counts.count) return null;
+    const present = isList ? m.members : [...m.joined, ...m.updated];
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
     const left: PresentMember[] = [];
-    if (members === null) return { joined, updated, left };
-    for (const member of present) {
-      const previous = members.get(member.user);
-      if (previous === undefined) joined.push(member);
-      else if (JSON.stringify(previous) !== JSON.stringify(member)) updated.push(member);
-      members.set(member.user, member);
+    let { count } = m;
+    if (members !== null && present !== null) {
+      // `complete`: all nodes with readers have reported to the channel's owner
+      const gone = new Set(isList ? (m.complete ? members.keys() : []) : m.left);
+      for (const member of present) {
+        const previous = members.get(member.user);
+        if (previous === undefined) joined.push(member);
+        else if (JSON.stringify(previous) !== JSON.stringify(member)) updated.push(member);
+        members.set(member.user, member);
+        gone.delete(member.user);
+      }
+      for (const user of gone) {
+        const member = members.get(user);
+        if (member !== undefined) left.push(member);
+        members.delete(user);
+      }
+      // the node may count fewer if its list is incomplete
+      count = members.size;
+    } else if (isList) {
+      // no events for the first list, nor for one that is too long to send
+      this.#members = present && new Map(present.map((member) => [member.user, member]));
     }
-    for (const user of gone) {
-      const member = members.get(user);
-      if (member !== undefined) left.push(member);
-      members.delete(user);
-    }
-    // the node may count fewer if its list is incomplete
-    this.#counts = { ...this.#counts, count: members.size };
+    this.#counts = { count, anonymous: m.anonymous };
     return { joined, updated, left };
   }
 }
