@@ -179,6 +179,23 @@ test('a node that does not own the channel requests its stream from the owner, a
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered', 'A8 at 1~AAAAAAAA.8']);
 });
 
+test('of many readers that wait for the stream, none starts after a message that comes before its turn', (t) => {
+  const harness = new FeedHarness();
+  harness.owner = OWNER;
+  const readers = Array.from({ length: 500 }, () => new TestReader('c', 'now'));
+  for (const reader of readers) harness.feeds.attach(reader, 0);
+  const { streamId } = harness.lastSent('interest');
+  startStream(harness, '1~AAAAAAAA.7', 3);
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] }, 3);
+  const readsFrom = (after: string) =>
+    harness.sent.splice(0).filter(({ message: m }) => m.type === 'read' && m.after === after);
+  const asked = takePerTurn(harness, () => readsFrom('1~AAAAAAAA.7').length);
+  const started = readers.filter(({ hasStarted }) => hasStarted);
+  t.true(started.every(({ got }) => got.at(-1) === 'A8 at 1~AAAAAAAA.8'));
+  t.is(started.length + asked.reduce((sum, count) => sum + count), readers.length);
+  t.true(Math.max(started.length, ...asked) <= 250);
+});
+
 test('a feed that misses an entry requests the stream again from its position', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;

@@ -37,6 +37,8 @@ export class ReaderCatchUp {
   readonly #aheadOfOwner = new WeakMap<Feed, number>();
   /** Feeds whose readers continue in slices. */
   readonly #continuing = new Set<Feed>();
+  /** Where readers from `now` start that were waiting when the feed got its source, and have their turn in a later slice. */
+  readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
   #entriesSent = 0;
 
   constructor(ports: FeedPorts, feeds: FeedControl) {
@@ -44,9 +46,16 @@ export class ReaderCatchUp {
     this.#feeds = feeds;
   }
 
+  /** The feed has got its source. */
+  onEstablished(feed: Feed, now: number): void {
+    this.#starts.delete(feed);
+    this.continueAll(feed, now);
+    if (this.#continuing.has(feed)) this.#starts.set(feed, this.#knowsHead(feed) ? new Map(feed.cursor) : 'unknown');
+  }
+
   continueAll(feed: Feed, now: number): void {
     if (feed.laggingReaders.size === 0) return;
-    // some readers have had their turn already
+    // the pass that is under way has left some readers behind already, so another must follow
     if (this.#continuing.has(feed)) return this.#feeds.revisit(feed);
     this.#continuing.add(feed);
     this.#ports.slices.start(this.#continueInSteps(feed, now));
@@ -56,12 +65,21 @@ export class ReaderCatchUp {
     try {
       yield* visitInSteps(feed.laggingReaders, (reader) => {
         const before = this.#entriesSent;
+        this.#keepStart(feed, reader);
         this.continue(feed, reader, Math.max(now, this.#ports.slices.now));
         return READER_COST + ENTRY_COST * (this.#entriesSent - before);
       });
     } finally {
       this.#continuing.delete(feed);
     }
+  }
+
+  /** A reader must not start at the head if the feed has delivered messages while it waited for its turn. */
+  #keepStart(feed: Feed, reader: FeedReader): void {
+    const start = this.#starts.get(feed);
+    if (start === undefined || !feed.isEstablished || !this.#mayStartAtHead(feed, reader)) return;
+    if (start === 'unknown') reader.state = 'catching';
+    else if (!coversPosition(start, feed.cursor)) reader.after = start;
   }
 
   continue(feed: Feed, reader: FeedReader, now: number): void {
@@ -81,6 +99,10 @@ export class ReaderCatchUp {
   /** A reader from `now` that had to wait asks the owner where it starts, so that it gets what was published meanwhile. */
   #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
     if (reader.after !== 'now' || reader.state !== 'waiting' || reader.attachedAt <= feed.interruptedAt) return false;
+    return this.#knowsHead(feed);
+  }
+
+  #knowsHead(feed: Feed): boolean {
     return feed.upstream.kind === 'remote' || this.#ports.isReadable(feed.channel);
   }
 

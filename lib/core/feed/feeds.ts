@@ -206,7 +206,7 @@ export class Feeds {
         feed.lastOwner = from;
         // live readers continue from their position, and the entries that follow it say whether the channel begins again
         if (m.hasEnded || feed.liveReaders.size === 0) feed.hasEnded = m.hasEnded === true;
-        this.#catchUp.continueAll(feed, now);
+        this.#catchUp.onEstablished(feed, now);
         return;
       case 'feed-entries':
         // only the count shows whether entries were lost: their `s` have holes anyway, as a log has entries of many channels
@@ -369,11 +369,10 @@ export class Feeds {
   /** This node serves the channel now. Live readers first catch up from where they are. */
   #openLocal(feed: Feed, now: number): void {
     feed.upstream = LOCAL;
-    const { isLarge } = feed.liveReaders;
-    feed.restartLive(() => void (isLarge && this.#toRevisit.add(feed)));
+    feed.restartLive(() => void this.#toRevisit.add(feed));
     this.#restartFrom(feed, this.#ports.head(feed.channel));
     feed.hasEnded = this.#ports.hasEnded(feed.channel);
-    this.#catchUp.continueAll(feed, now);
+    this.#catchUp.onEstablished(feed, now);
     if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
   }
 
