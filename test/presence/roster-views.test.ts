@@ -2,7 +2,10 @@
 import test from 'ava';
 import type { PresencePorts } from '../../lib/core/presence/ports.js';
 import type { PresenceQueries } from '../../lib/core/presence/presence-queries.js';
+import { RosterView } from '../../lib/core/presence/roster-view.js';
 import { RosterViews } from '../../lib/core/presence/roster-views.js';
+import { Slices } from '../../lib/core/slices.js';
+import type { ServerMessage } from '../../lib/wire/client.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 
 /** Returns the times of the requests in the first 20 s. `alsoAt` runs every 50 ms. */
@@ -39,4 +42,16 @@ test('a node asks itself again for a channel that comes back from an owner that 
   views.onMessage('me' as NodeId, { type: 'roster', ...roster }, 0);
   for (owner of ['other', 'me']) Array.from(views.askNewOwners(() => 1_000));
   t.deepEqual(asked, ['me', 'me']);
+});
+
+test('a reader with an incomplete list gets the complete one, and no change with the same version before it', (t) => {
+  const view = new RosterView('room', { slices: new Slices(() => undefined), waitingBytes: 0 });
+  const got: string[] = [];
+  const send = (m: ServerMessage) => void ('version' in m && got.push(`${m.type} ${m.version}`));
+  view.add({ channel: 'room', session: { send } }, 'earlier.9');
+  const roster = { type: 'roster', channel: 'room', anonymous: 0 } as const;
+  view.onRoster({ ...roster, version: 'x.1', settled: false, users: [], count: 0 });
+  const ann = { user: 'ann', info: '', state: '', stateAt: 0 };
+  view.onRoster({ ...roster, version: 'x.2', settled: true, users: [ann], count: 1 });
+  t.deepEqual(got, ['members x.1?', 'members x.2']);
 });

@@ -353,8 +353,9 @@ export class PresenceObserver {
 
   #doubtsForNextOwner(observed: ObservedChannel): string[] {
     const unconfirmed = this.#unconfirmedIn(observed);
-    // a node that begins to follow a room without a list cannot see whom the app knows there
-    if (observed.isUnlisted) return [...new Set([...unconfirmed, ...observed.users])];
+    // a node that begins to follow a room without a list cannot see whom the app knows there. With wire version 1 it
+    // would take them all for gone
+    if (observed.isUnlisted && !this.#ports.hasOldPeer()) return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
     // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
     return [

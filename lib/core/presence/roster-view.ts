@@ -44,8 +44,8 @@ export class RosterView {
   /** Clients, each with the version of its last list, which may be incomplete; '' for none. */
   readonly #readers = new Map<RosterReader, string>();
   readonly #audience: Audience<RosterReader>;
-  /** A client has come without a list, so it waits until the first list is good. */
-  #hasNewcomer = false;
+  /** A client has come without a list. It only matters until the first list is good. */
+  #hadNewcomer = false;
   /** null if the channel has too many users to list. */
   #users: Map<string, PresentUser> | null = new Map();
   #count = 0;
@@ -76,7 +76,7 @@ export class RosterView {
 
   /** Returns true, once, if clients wait for their first list and the nodes should be asked directly. */
   takeNeedToAsk(): boolean {
-    if (this.#firstList !== 'unchecked' || this.version === '' || !this.#hasNewcomer) return false;
+    if (this.#firstList !== 'unchecked' || this.version === '' || !this.#hadNewcomer) return false;
     this.#firstList = 'asking';
     return true;
   }
@@ -100,7 +100,7 @@ export class RosterView {
   add(reader: RosterReader, knownVersion: string): void {
     this.#readers.set(reader, knownVersion);
     this.#audience.add(reader, reader.isObserver !== true);
-    this.#hasNewcomer ||= knownVersion === '';
+    this.#hadNewcomer ||= knownVersion === '';
     const lacksList = this.version !== '' && knownVersion !== this.#clientVersion;
     if (lacksList && (knownVersion !== '' || this.#firstList === 'good')) this.#giveList(reader, this.#list());
   }
@@ -131,7 +131,7 @@ export class RosterView {
     // until all nodes have reported, users who are not named may still be there
     this.#apply(users, left, count, settled ? anonymous : Math.max(anonymous, this.#anonymous));
     if (!settled) return this.#checkFirstList();
-    this.#sendList((listVersion) => listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX));
+    this.#sendList(isIncomplete);
   }
 
   /** Returns false if earlier changes are missing. */
@@ -153,10 +153,10 @@ export class RosterView {
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
     for (const member of current === null ? [] : users) {
-      const old = current?.get(member.user);
+      const old = current!.get(member.user);
       if (old === undefined) joined.push(toPresentMember(member));
       else if (old.state !== member.state || old.info !== member.info) updated.push(toPresentMember(member));
-      current?.set(member.user, member);
+      current!.set(member.user, member);
     }
     const gone = left.filter((user) => current?.delete(user));
     const counts = this.#staysUnlisted
@@ -178,8 +178,10 @@ export class RosterView {
       left: gone,
       ...counts,
     };
+    // a reader that is about to get the complete list would ignore it after a change with the same version
+    const getsList = this.#isSettled ? isIncomplete : (listVersion: string): boolean => listVersion === '';
     this.#audience.send(
-      (reader) => void (this.#readers.get(reader) !== '' && reader.session.send(message)),
+      (reader) => void (getsList(this.#readers.get(reader)!) || reader.session.send(message)),
       bytesOf(users) + MEMBER_BYTES * gone.length,
     );
   }
@@ -219,6 +221,10 @@ export class RosterView {
     if (this.#count > UNCACHED_MEMBERS_MAX) this.#listMessage = list;
     return list;
   }
+}
+
+function isIncomplete(listVersion: string): boolean {
+  return listVersion === '' || listVersion.endsWith(INCOMPLETE_SUFFIX);
 }
 
 function bytesOf(users: Iterable<PresentUser>): number {
