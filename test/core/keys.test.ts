@@ -274,10 +274,14 @@ test('clearing many keys takes several turns, but no call sees one of them meanw
 test('among many keys, a deletion finds the one with its id, unless that was set again', (t) => {
   const { cluster, send } = withManyKeys(1_500);
   send(2, 'later', undefined, { key: 'k8' });
+  // other users may use the same ids
+  for (const i of [20, 21, 22]) send(3, 'id7', undefined, { key: `k${i}`, user: `user${i}` });
+  for (const i of [22, 30, 31, 32]) send(4, `again${i}`, undefined, { key: `k${i}` });
+  cluster.run(1_000);
   for (const id of ['id7', 'id8', 'id1400']) send(id, undefined, 'deletion');
   cluster.run(1_000);
   const state = cluster.state();
-  t.deepEqual([Object.keys(state).length, state.k7, state.k8, state.k1400], [1_498, undefined, 2, undefined]);
+  t.deepEqual([Object.keys(state).length, state.k7, state.k8, state.k22], [1_496, undefined, 2, 4]);
 });
 
 test('the state shows the committed value while a newer one waits for its copies', (t) => {

@@ -20,8 +20,10 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   if (entry.ifAbsent && isSet(store, entry.channel, key)) return KEY_EXISTS;
   for (;;) {
     const refused = refusalOfSize(store, key, entry);
-    // values that are deleted but not erased yet take no room
-    if (refused === null || !store.keys.clearNext(entry.channel)) return refused;
+    if (refused === null) return null;
+    // kept values that are deleted, but not erased yet, make room
+    const mayFitNow = refused === MEMORY_FULL ? store.keys.clearNextOfAny() : store.keys.clearNext(entry.channel);
+    if (!mayFitNow) return refused;
   }
 }
 

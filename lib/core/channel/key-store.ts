@@ -163,8 +163,14 @@ export class KeyStore {
     return kept !== undefined;
   }
 
+  /** The same for any channel. Returns false if none is being cleared. */
+  clearNextOfAny(): boolean {
+    for (const channel of this.#clearings.keys()) if (this.clearNext(channel)) return true;
+    return false;
+  }
+
   /** Call it before a kept entry is shown or copied, and use the one that it returns. */
-  erasedIfCleared(kept: Kept): Kept {
+  eraseIfCleared(kept: Kept): Kept {
     if (this.#clearings.size === 0) return kept;
     return this.#eraseIfOlder(kept, this.clearingBefore(this.read(kept).channel));
   }
@@ -233,7 +239,7 @@ export class KeyStore {
   }
 
   toEntry(kept: Kept): Entry {
-    const entry = this.read(this.erasedIfCleared(kept));
+    const entry = this.read(this.eraseIfCleared(kept));
     return entry.toEntry(entry.log, entry.channel, '');
   }
 

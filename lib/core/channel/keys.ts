@@ -36,7 +36,7 @@ export class Keys {
   readonly limit: number;
   readonly #kept = new Map<string, Kept>();
   /** The keys of kept entries, by their id. Different users may use the same id. Null until the channel has many. */
-  #keptById: Map<string, readonly string[]> | null = null;
+  #keptById: Map<string, string | Set<string>> | null = null;
   /** In the order of their versions, unless `#isInOrder` is false. */
   #newest = new Map<string, Newest>();
   #isInOrder = true;
@@ -88,21 +88,23 @@ export class Keys {
 
   #index(key: string, { id }: Kept): void {
     this.#keptById ??= new Map();
-    this.#keptById.set(id, [...(this.#keptById.get(id) ?? []), key]);
+    const known = this.#keptById.get(id);
+    this.#keptById.set(id, known === undefined ? key : (typeof known === 'string' ? new Set([known]) : known).add(key));
   }
 
   unkeep(key: string): void {
     const { id } = this.#kept.get(key)!;
     this.#kept.delete(key);
-    const others = this.#keptById?.get(id)?.filter((other) => other !== key) ?? [];
-    if (others.length > 0) this.#keptById!.set(id, others);
+    const known = this.#keptById?.get(id);
+    if (typeof known === 'object' && known.size > 1) known.delete(key);
     else this.#keptById?.delete(id);
   }
 
   /** The keys whose kept entry has this id. */
   keptWithId(id: string): readonly string[] {
-    if (this.#keptById !== null) return this.#keptById.get(id) ?? [];
-    return [...this.#kept].filter(([, kept]) => kept.id === id).map(([key]) => key);
+    if (this.#keptById === null) return [...this.#kept].filter(([, kept]) => kept.id === id).map(([key]) => key);
+    const known = this.#keptById.get(id) ?? [];
+    return typeof known === 'string' ? [known] : [...known];
   }
 
   newestOf(key: string): Newest | undefined {

@@ -98,7 +98,7 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
   for (const kept of keys.keptIn(slot.number)) {
     if (kept.number <= last) continue;
     last = kept.number;
-    const current = keys.erasedIfCleared(kept);
+    const current = keys.eraseIfCleared(kept);
     if (ofOwnLog === undefined || !hasValue(ofOwnLog, keys.read(current)))
       pieces.addBytes(current.bytes, 0, current.bytes.length);
     if (pieces.length >= until) break;
