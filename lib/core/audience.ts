@@ -90,8 +90,8 @@ export class Audience<R extends object> {
   }
 
   /** Gives the reader its waiting messages ahead of its turn, unless they are more than `messagesMax`. */
-  hurry(reader: R, messagesMax = Number.POSITIVE_INFINITY): void {
-    this.#later?.hurry(reader, messagesMax);
+  deliverWaiting(reader: R, messagesMax = Number.POSITIVE_INFINITY): void {
+    this.#later?.deliverWaiting(reader, messagesMax);
   }
 }
 
@@ -142,7 +142,7 @@ class LaterReaders<R> {
     this.#run(mustKeepUp ? 2 * this.size * (MESSAGE_COST + shareOfWrite * READER_COST) : 0);
   }
 
-  hurry(reader: R, messagesMax: number): void {
+  deliverWaiting(reader: R, messagesMax: number): void {
     const place = this.#places.get(reader);
     if (place === undefined || this.#waiting.end - place.next > messagesMax) return;
     while (this.#isBehind(place)) this.#deliver([place]);

@@ -363,7 +363,7 @@ export class Parts {
 
   #createSpread(): RevocationSpread {
     const { slices, permissions } = this;
-    const enforcement = new Enforcement({ slices, permissions, sessionsOf: (user) => this.sessions.sessionsOf(user) });
+    const enforcement = new Enforcement({ slices, permissions, sessions: () => this.sessions });
     return new RevocationSpread(this.revocations, {
       // a joining node gets the revocations before it is a member, over an open link, so no URL is needed
       send: (to, message) => {

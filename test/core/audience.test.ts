@@ -58,8 +58,8 @@ test('if messages come faster than slices deliver them, the sender does the work
   }
 });
 
-test('each reader gets exactly the messages since it was added, whoever comes, goes or is hurried', (t) => {
-  const step = fc.tuple(fc.constantFrom('add', 'delete', 'hurry', 'send', 'turn'), fc.nat(400));
+test('each reader gets exactly the messages since it was added, whoever comes, goes or is served early', (t) => {
+  const step = fc.tuple(fc.constantFrom('add', 'delete', 'early', 'send', 'turn'), fc.nat(400));
   const property = fc.property(fc.nat(300), fc.array(step, { maxLength: 30, size: 'max' }), (size, steps) => {
     const { slices, fanOut, audience, readers, add, send } = createRoom(size);
     const gone = new Map<Reader, number>();
@@ -68,8 +68,8 @@ test('each reader gets exactly the messages since it was added, whoever comes, g
       if (does === 'add') for (let i = 0; i < n % 100; i++) add();
       else if (does === 'send') for (let i = 0; i < n; i++) send(10 * n);
       else if (does === 'turn') slices.run(0);
-      else if (does === 'hurry' && reader !== undefined) {
-        audience.hurry(reader);
+      else if (does === 'early' && reader !== undefined) {
+        audience.deliverWaiting(reader);
         if (!hasAll(reader)) return false;
       } else {
         for (const leaver of readers.splice(n % readers.length, n % 50)) {

@@ -55,7 +55,7 @@ function createRoom() {
   return { roster, readers, counts, clock, begin, finish };
 }
 
-test('readers that leave while they are being listed are not reported', (t) => {
+test('readers that leave while they are being counted are not reported', (t) => {
   const { roster, readers, counts, begin, finish } = createRoom();
   const local = begin();
   for (const reader of [readers[0]!, readers[10]!, readers.at(-1)!]) {

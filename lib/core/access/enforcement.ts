@@ -15,8 +15,7 @@ const CHANGE_COST = 30;
 export interface EnforcementPorts {
   readonly slices: Pick<Slices, 'job' | 'now'>;
   readonly permissions: Permissions;
-  /** Admitted and waiting ones; for '' those of all users. */
-  sessionsOf(user: string): readonly Session[];
+  sessions(): { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
 }
 
 /** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
@@ -44,7 +43,7 @@ export class Enforcement {
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
       if (kind !== 'token' && subject !== '') {
-        for (const session of this.#ports.sessionsOf(subject)) this.#apply(effect, session, now);
+        for (const session of this.#ports.sessions().ofUser(subject)) this.#apply(effect, session, now);
       } else {
         this.#next ??= { effects: new Set(), onDone: [] };
         this.#next.effects.add(effect);
@@ -64,7 +63,7 @@ export class Enforcement {
     while (this.#next !== null) {
       const pass = this.#next;
       [this.#running, this.#next] = [pass, null];
-      for (const session of this.#ports.sessionsOf('')) {
+      for (const session of this.#ports.sessions().all()) {
         for (const effect of pass.effects)
           yield this.#apply(effect, session, Math.max(this.#calledAt, this.#ports.slices.now));
       }

@@ -101,8 +101,8 @@ export class Feeds {
   }
 
   /** Gives the reader at once what waits for it in a large room, unless that is more than `messagesMax`. */
-  hurry(reader: FeedReader, messagesMax?: number): void {
-    this.#feeds.get(reader.channel)?.liveReaders.hurry(reader, messagesMax);
+  deliverWaiting(reader: FeedReader, messagesMax?: number): void {
+    this.#feeds.get(reader.channel)?.liveReaders.deliverWaiting(reader, messagesMax);
   }
 
   hasReaders(channel: string): boolean {

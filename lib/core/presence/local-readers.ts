@@ -29,9 +29,9 @@ export class LocalReaders {
   readonly #states: ReaderStates;
   readonly #nextVersion: () => number;
   /** Readers that were there at the start, and are not counted yet. */
-  readonly #unlisted: object[];
+  readonly #uncounted: object[];
   readonly #users = new Map<string, LocalUser>();
-  /** The users that a complete report has yet to name; null if none is under way. */
+  /** The users that a complete report has yet to name, with those that are counted meanwhile; null if none is under way. */
   #unsent: Iterator<string> | null = null;
   /** Users without a connection, and the time at which each counts as gone, earliest first. */
   readonly #leaving = new Map<string, number>();
@@ -51,7 +51,7 @@ export class LocalReaders {
   /** `readers`: all that the channel has now. It keeps the array. */
   constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
     this.channel = channel;
-    this.#unlisted = readers;
+    this.#uncounted = readers;
     this.#states = states;
     this.#nextVersion = nextVersion;
     this.#version = nextVersion();
@@ -117,8 +117,8 @@ export class LocalReaders {
   }
 
   /** Whether `report` has more to do at once. */
-  get hasMore(): boolean {
-    return this.#unlisted.length > 0 || this.#unsent !== null || this.#changed.size > 0;
+  get hasWork(): boolean {
+    return this.#uncounted.length > 0 || this.#unsent !== null || this.#changed.size > 0;
   }
 
   /** Whether `report` must be called again later. */
@@ -128,7 +128,7 @@ export class LocalReaders {
 
   /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
   report(now: number, send: Send): number {
-    if (this.#unlisted.length > 0) return this.list(PART);
+    if (this.#uncounted.length > 0) return this.count(PART);
     this.#removeExpired(now);
     const wasSending = this.#unsent !== null;
     const { users, left } = this.#takePart();
@@ -146,19 +146,19 @@ export class LocalReaders {
       version >= this.#completeVersion && version < this.#version && version !== this.#namedVersion;
     this.#namedVersion = version;
     if (version === this.#version || mayHaveCrossed) return;
-    this.list(PART);
+    this.count(PART);
     this.#changed.clear();
     this.#unsent = this.#users.keys();
-    // until all readers are listed, the owner only learns that it has to wait
-    const users = this.#unlisted.length > 0 ? [] : this.#takePart().users;
+    // until all readers are counted, the owner only learns that it has to wait
+    const users = this.#uncounted.length > 0 ? [] : this.#takePart().users;
     const head = this.#nextHead();
     this.#completeVersion = head.version;
     send(this.tracker, { type: 'readers', users, ...head });
   }
 
-  /** Lists up to this many of the readers that were there at the start. Returns how many. */
-  list(countMax: number): number {
-    const readers = this.#unlisted.splice(Math.max(0, this.#unlisted.length - countMax));
+  /** Counts up to this many of the readers that were there at the start. Returns how many. */
+  count(countMax: number): number {
+    const readers = this.#uncounted.splice(Math.max(0, this.#uncounted.length - countMax));
     for (const reader of readers) {
       if (!isVisibleClient(reader)) continue;
       // one that has gone meanwhile has been subtracted already

@@ -314,7 +314,7 @@ export class ChannelPresence {
   }
 
   #finishLater(local: LocalReaders): void {
-    if (!local.hasMore) return;
+    if (!local.hasWork) return;
     this.#unfinished.add(local);
     this.#finishReports();
   }
@@ -397,9 +397,9 @@ export class ChannelPresence {
     local.trackedUntil = now + PRESENCE_TIMES.leaseMs;
     // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
     const isAtOnce = from !== this.#ports.self && this.#ports.hasOldPeer();
-    if (isAtOnce) local.list(Number.POSITIVE_INFINITY);
+    if (isAtOnce) local.count(Number.POSITIVE_INFINITY);
     local.syncOwner(version, this.#ports.send);
-    while (isAtOnce && local.hasMore) local.report(now, this.#ports.send);
+    while (isAtOnce && local.hasWork) local.report(now, this.#ports.send);
     this.#finishLater(local);
   }
 }

@@ -26,7 +26,7 @@ import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js
 import type { Grants, SessionRequest, SessionSink } from './types.js';
 
 /** Messages ahead of a reader's turn are encoded for it alone, which would take long if everybody published at once. */
-const HURRIED_MESSAGES_MAX = 8;
+const EARLY_MESSAGES_MAX = 8;
 
 /** `waiting`: not admitted yet, because the rate of new sessions is limited. `moving`: still served, but asked to move. */
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
@@ -161,7 +161,7 @@ export class Session {
   /** `now` is only used if the session has subscriptions; otherwise it may be 0. */
   close(code: number, reason: string, now: number): void {
     if (this.state === 'closed') return;
-    for (const reader of this.readers()) this.#ports.feeds.hurry(reader);
+    for (const reader of this.readers()) this.#ports.feeds.deliverWaiting(reader);
     this.sink.close(code, reason);
     this.onClosed(now);
   }
@@ -315,15 +315,15 @@ export class Session {
   }
 
   /** A client that has published to a large room need not wait for its turn to see its own message. */
-  #hurry(channel: string): void {
+  #deliverOwn(channel: string): void {
     const reader = this.#readerOf(channel);
-    if (reader !== undefined) this.#ports.feeds.hurry(reader, HURRIED_MESSAGES_MAX);
+    if (reader !== undefined) this.#ports.feeds.deliverWaiting(reader, EARLY_MESSAGES_MAX);
   }
 
   #endSubscription(channel: string): void {
     const reader = this.#readerOf(channel);
     if (reader === undefined) return;
-    this.#ports.feeds.hurry(reader);
+    this.#ports.feeds.deliverWaiting(reader);
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
     if (reader.pendingRead > 0) this.sink.charge?.(ABANDONED_READ_COST);
@@ -400,7 +400,7 @@ export class Session {
         throw error;
       },
       onAnswered: (results) => {
-        for (const channel of channels) this.#hurry(channel);
+        for (const channel of channels) this.#deliverOwn(channel);
         if (this.state !== 'closed') this.send({ type: 'published', ref, results });
         this.#onAnswered();
       },

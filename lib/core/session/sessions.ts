@@ -146,9 +146,13 @@ export class Sessions implements SessionHost {
     return Math.ceil((this.admitted.size / successors / this.#sessionsPerSecond) * 1_000);
   }
 
-  /** Admitted and waiting sessions: for '' all, else those of the user, found through the readers of the user's own channel. */
-  sessionsOf(user: string): Session[] {
-    if (user === '') return [...this.admitted].concat([...this.#waiting]);
+  /** Admitted and waiting sessions. */
+  all(): Session[] {
+    return [...this.admitted].concat([...this.#waiting]);
+  }
+
+  /** All sessions of a user, found through the readers of the user's own channel. */
+  ofUser(user: string): Session[] {
     const sessions = [...this.#waiting].filter((session) => session.user === user);
     for (const reader of this.ports.feeds.readersOf(`@${user}`)) {
       if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
