@@ -3,7 +3,7 @@ import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
 import type { FanOut } from '../audience.js';
 import { renewInSteps } from '../renewals.js';
-import { visitInSteps } from '../visit-in-steps.js';
+import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
@@ -97,8 +97,7 @@ export class RosterViews {
 
   /** Repeats the requests that were unanswered for too long at `dueAt`. The waits double, because the owner may just be busy. */
   askAgain(dueAt: number, now: () => number): Iterable<number, void> {
-    const unanswered = this.#unanswered;
-    return visitInSteps({ size: unanswered.size, values: () => unanswered.entries() }, ([view, request]) => {
+    return visitInSteps(entriesOf(this.#unanswered), ([view, request]) => {
       if (dueAt < request.askAgainAt) return CHECK_COST;
       this.#ask(view, now(), Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
       return CHANNEL_COST;

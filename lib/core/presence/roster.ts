@@ -7,7 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
 import type { Slices, Work } from '../slices.js';
-import { visitInSteps } from '../visit-in-steps.js';
+import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import { CHECK_COST, PRESENCE_TIMES } from './times.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
@@ -161,7 +161,7 @@ export class Roster {
   *#sweep(node: NodeId, epoch: number, onRemoved: (user: string) => void): Work {
     const isOutdated = (report: UserReport): boolean => report.node === node && report.epoch < epoch;
     this.#sweeps++;
-    yield* visitInSteps({ size: this.#users.size, values: () => this.#users.entries() }, ([user, rosterUser]) => {
+    yield* visitInSteps(entriesOf(this.#users), ([user, rosterUser]) => {
       if (!rosterUser.reports.some(isOutdated)) return CHECK_COST;
       rosterUser.reports = withoutNode(rosterUser.reports, node);
       onRemoved(user);

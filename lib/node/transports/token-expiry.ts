@@ -1,6 +1,6 @@
 /** Tracks when the tokens of connections expire. One timer serves all of them. */
 import type { Slices, Work } from '../../core/slices.js';
-import { visitInSteps } from '../../core/visit-in-steps.js';
+import { entriesOf, visitInSteps } from '../../core/visit-in-steps.js';
 import { CLOCK_SKEW_MS, type Principal } from '../auth/tokens.js';
 
 export interface TokenBearer {
@@ -53,8 +53,7 @@ export class TokenExpiry {
 
   /** In slices, because all tokens expire at once when their key is removed. */
   #expire(now: number): Work {
-    const deadlines = this.#deadlines;
-    return visitInSteps({ size: deadlines.size, values: () => deadlines.entries() }, ([connection, deadline]) => {
+    return visitInSteps(entriesOf(this.#deadlines), ([connection, deadline]) => {
       if (deadline.at > now) return CHECK_COST;
       if (deadline.warned) {
         this.#deadlines.delete(connection);
