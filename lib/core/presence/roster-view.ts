@@ -180,10 +180,10 @@ export class RosterView {
     };
     // a reader that is about to get the complete list would ignore it after a change with the same version
     const getsList = this.#isSettled ? isIncomplete : (listVersion: string): boolean => listVersion === '';
-    this.#audience.send(
-      (reader) => void (getsList(this.#readers.get(reader)!) || reader.session.send(message)),
-      bytesOf(users) + MEMBER_BYTES * gone.length,
-    );
+    const bytes = bytesOf(users) + MEMBER_BYTES * gone.length;
+    this.#audience.send((reader) => {
+      if (!getsList(this.#readers.get(reader)!)) reader.session.send(message);
+    }, bytes);
   }
 
   get #clientVersion(): string {
@@ -196,10 +196,10 @@ export class RosterView {
     const needsList = (listVersion: string): boolean => (isGood || listVersion !== '') && matches(listVersion);
     if (!this.#audience.isLarge && ![...this.#readers.values()].some(needsList)) return;
     const list = this.#list();
-    this.#audience.send(
-      (reader) => void (needsList(this.#readers.get(reader)!) && this.#giveList(reader, list)),
-      bytesOf(this.#users?.values() ?? []),
-    );
+    const bytes = bytesOf(this.#users?.values() ?? []);
+    this.#audience.send((reader) => {
+      if (needsList(this.#readers.get(reader)!)) this.#giveList(reader, list);
+    }, bytes);
   }
 
   #giveList(reader: RosterReader, list: Members): void {
