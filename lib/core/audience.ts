@@ -10,9 +10,9 @@ import type { Slices } from './slices.js';
 const READERS_AT_ONCE = 64;
 /** What one step delivers at most. A transport encodes each message once per step. */
 const STEP_MAX = { readers: 64, messages: 128, bytes: 256 * 1024 } as const;
-/** While more than this waits, whoever sends a message does twice its work at once. It is enough for the largest batch. */
+/** Above this backlog, `send` does two messages' worth of delivery work itself, so the backlog shrinks. One full batch fits. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
-/** What a waiting message takes besides its own bytes, generously. */
+/** A generous estimate of the overhead of a waiting message. */
 const MESSAGE_BYTES = 1024;
 /** Costs (slices.ts) of the write that follows a reader's turn, and of each message in it. */
 const READER_COST = 20;

@@ -58,7 +58,7 @@ test('if messages come faster than slices deliver them, the sender does the work
   }
 });
 
-test('each reader gets exactly the messages since it was added, whoever comes, goes or is served early', (t) => {
+test('each reader gets exactly the messages sent after it was added, while others join, leave or are served early', (t) => {
   const step = fc.tuple(fc.constantFrom('add', 'delete', 'early', 'send', 'turn'), fc.nat(400));
   const property = fc.property(fc.nat(300), fc.array(step, { maxLength: 30, size: 'max' }), (size, steps) => {
     const { slices, fanOut, audience, readers, add, send } = createRoom(size);
