@@ -3,12 +3,15 @@
  * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
  */
 import type { Slot } from '../../wire/ids.js';
+import { SortedList } from '../memory/sorted-list.js';
 
 /** Heap bytes of a key, with its places in the maps. */
 export const KEY_BYTES = 500;
 
 /** Up to this many kept entries are searched one by one for an id. */
 const UNINDEXED_MAX = 1_000;
+/** Up to this many keys are sorted whenever they are read. */
+const UNSORTED_MAX = 200;
 
 /** The newest entry of a key, which may still be in its channel or only be kept. */
 export interface Newest {
@@ -37,10 +40,9 @@ export class Keys {
   readonly #kept = new Map<string, Kept>();
   /** The keys of kept entries, by their id. Different users may use the same id. Null until the channel has many. */
   #keptById: Map<string, string | Set<string>> | null = null;
-  /** In the order of their versions, unless `#isInOrder` is false. */
-  #newest = new Map<string, Newest>();
-  #isInOrder = true;
-  #lastVersion = '';
+  readonly #newest = new Map<string, Newest>();
+  /** Null until the channel has many keys. */
+  #sorted: SortedList<Newest> | null = null;
   readonly #removed = new Set<Newest>();
   readonly #bound = new Map<string, string>();
   #bytes = 0;
@@ -120,13 +122,9 @@ export class Keys {
       if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
       this.#release(old);
     }
-    // an erased entry keeps its place, or all keys would have to be sorted again
-    if (old?.version !== version) {
-      this.#newest.delete(key);
-      if (version < this.#lastVersion) this.#isInOrder = false;
-      else this.#lastVersion = version;
-    }
     this.#newest.set(key, entry);
+    if (this.#sorted !== null) this.#sorted.add(entry);
+    else if (this.#newest.size > UNSORTED_MAX) this.#sorted = new SortedList(byVersion, this.#newest.values());
     this.#bytes += KEY_BYTES + length;
     if (length === 0) this.#removed.add(entry);
     else if (boundTo !== undefined) this.#bound.set(key, boundTo);
@@ -139,16 +137,21 @@ export class Keys {
   }
 
   #release(entry: Newest): void {
+    this.#sorted?.delete(entry);
     this.#removed.delete(entry);
     this.#bound.delete(entry.key);
     this.#bytes -= KEY_BYTES + entry.length;
   }
 
-  /** The newest entries of all keys, by rising version. */
-  inOrder(): Iterable<Newest> {
-    if (!this.#isInOrder)
-      this.#newest = new Map([...this.#newest].sort(([, a], [, b]) => (a.version < b.version ? -1 : 1)));
-    this.#isInOrder = true;
-    return this.#newest.values();
+  /** The newest entries of the keys that have a higher version than `after`, by rising version. */
+  newerThan(after: string): Iterable<Newest> {
+    const isNewer = ({ version }: Newest): boolean => version > after;
+    return this.#sorted?.from(isNewer) ?? [...this.#newest.values()].filter(isNewer).sort(byVersion);
   }
+}
+
+/** Only a faulty peer or backup gives two keys the same version. */
+function byVersion(a: Newest, b: Newest): number {
+  if (a.version !== b.version) return a.version < b.version ? -1 : 1;
+  return a.key === b.key ? 0 : a.key < b.key ? -1 : 1;
 }

@@ -395,7 +395,7 @@ export class ChannelStore {
       this.forgetChannel(channel);
     }
     for (const keys of this.keys.all) {
-      if (keys.slot === slot.number) for (const newest of keys.inOrder()) this.keys.forget(keys, newest);
+      if (keys.slot === slot.number) for (const newest of [...keys.newerThan('')]) this.keys.forget(keys, newest);
     }
     for (const log of [...slot.logs]) slot.removeLog(log);
     for (const name of this.#forgotten.keys()) if (name.startsWith(`${slot.number} `)) this.#forgotten.delete(name);

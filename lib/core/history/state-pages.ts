@@ -23,10 +23,10 @@ export function statePage(
   const uncommitted = new Set<string>();
   const clearingBefore = store.keys.clearingBefore(name);
   let bytes = 0;
-  for (const newest of keys.inOrder()) {
+  for (const newest of keys.newerThan(after)) {
     // a removal only matters to a reader that may still get an older value from the channel
     const isRemoval = newest.length === 0 || newest.stamp < clearingBefore;
-    if (newest.version <= after || (isRemoval && newest.stamp <= (channel?.removedStamp ?? Infinity))) continue;
+    if (isRemoval && newest.stamp <= (channel?.removedStamp ?? Infinity)) continue;
     if (entries.length >= LIMITS.statePageKeys || bytes >= LIMITS.statePageBytes) return { entries, complete: false };
     const entry = committedEntry(store, keys, channel, newest);
     if (entry === null) uncommitted.add(newest.key);
