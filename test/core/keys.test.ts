@@ -397,3 +397,33 @@ test('a copy that falls behind the history gets the values that it lacks, and no
     [900, 900, 900],
   );
 });
+
+test('a channel with keys counts as memory itself, and all of it is freed with its last key', (t) => {
+  const bytesOf = (channelOf: (i: number) => string) => {
+    const cluster = new Cluster(1, { removedKeyTtlMs: 20_000 });
+    const [node] = cluster.nodes;
+    const setAll = (data: unknown, waitMs: number) => {
+      for (let i = 10; i < 60; i++) cluster.publish(node!, channelOf(i), data, undefined, undefined, { key: `k${i}` });
+      cluster.run(waitMs);
+      return node!.core.channels.store.keys.bytes;
+    };
+    const bytes = setAll(1, 10_000);
+    t.is(setAll(null, 60_000), 0);
+    return bytes;
+  };
+  t.is(bytesOf((i) => `job${i}`) - bytesOf(() => 'job00'), 49 * 600);
+});
+
+test('on a node whose keys take all they may, values that are being cleared make room at once for another channel', (t) => {
+  const cluster = new Cluster(1, { historyBytesPerNode: 2_000_000 });
+  const [node] = cluster.nodes;
+  const set = (channel: string, key: string) => cluster.publish(node!, channel, 1, undefined, undefined, { key });
+  const first = Array.from({ length: 2_000 }, (_, i) => set('room', `k${i}`));
+  cluster.run(2_000);
+  t.is(codeOf(first.at(-1)!.result!), 'keys-full');
+  cluster.publish(node!, 'room', null, undefined, 'deletion');
+  t.true(node!.core.channels.store.keys.count > 1_500);
+  const later = Array.from({ length: 50 }, (_, i) => set('other', `k${i}`));
+  cluster.run(1_000);
+  t.deepEqual(new Set(later.map(({ result }) => codeOf(result!))), new Set(['ok']));
+});

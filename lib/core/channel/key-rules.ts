@@ -3,7 +3,7 @@ import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
 import { lengthOf } from '../../wire/entry-head.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
 import { findMessage, idEditedBy } from './edits.js';
-import { KEY_BYTES } from './keys.js';
+import { bytesOfNewKey } from './keys.js';
 import type { ChannelStore } from './store.js';
 
 const KEY_EXISTS = refusal('exists');
@@ -42,7 +42,7 @@ function refusalOfSize({ keys }: ChannelStore, key: string, entry: Entry): Appen
   const limit = keys.limitOf(entry.channel);
   if (!hasValue && !isRemoval && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
-  const growth = (isRemoval ? 0 : lengthOf(entry)) - (old === undefined ? -KEY_BYTES : old.length);
+  const growth = (isRemoval ? 0 : lengthOf(entry)) - (old?.length ?? -bytesOfNewKey(key, ofChannel));
   return growth <= 0 || keys.hasRoomFor(growth) ? null : MEMORY_FULL;
 }
 

@@ -7,7 +7,7 @@ import { EntryReader } from '../../wire/entry-bytes.js';
 import { markKept, viewOf } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
-import { KEY_BYTES, type Kept, Keys, type Newest } from './keys.js';
+import { type Kept, Keys, type Newest } from './keys.js';
 import type { ChannelsOptions } from './options.js';
 
 /** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
@@ -202,8 +202,8 @@ export class KeyStore {
     const { channel, version, stamp } = entry;
     const keys = this.of(channel) ?? new Keys(channel, entry.slot, this.limitOf(channel));
     this.#channels.set(channel, keys);
-    if (keys.newestOf(key) === undefined) this.#bytes += KEY_BYTES;
-    const newest = { key, version, stamp, id: messageIdOf(entry), length: entry.isNull ? 0 : entry.length };
+    // the maps hold the first string for the key anyway
+    const newest = { key: keys.newestOf(key)?.key ?? key, version, stamp, length: entry.isNull ? 0 : entry.length };
     return this.#change(keys, () => keys.record(newest, entry.tagged!.while === undefined ? undefined : entry.user));
   }
 
@@ -223,9 +223,8 @@ export class KeyStore {
     const keys = this.of(channel)!;
     this.#unkeep(keys, key);
     const kept = { version, id: messageIdOf(copy), bytes, number: ++this.#lastNumber };
-    keys.keep(key, kept);
+    this.#change(keys, () => keys.keep(keys.newestOf(key)!.key, kept));
     this.#slots.set(keys.slot, (this.#slots.get(keys.slot) ?? new Set<Kept>()).add(kept));
-    this.#bytes += bytes.length;
     return isNew;
   }
 
@@ -247,15 +246,13 @@ export class KeyStore {
   forget(keys: Keys, newest: Newest): void {
     this.#unkeep(keys, newest.key);
     this.#change(keys, () => keys.forget(newest));
-    this.#bytes -= KEY_BYTES;
     if (keys.isEmpty) this.#channels.delete(keys.channel);
   }
 
   #unkeep(keys: Keys, key: string): void {
     const kept = keys.kept.get(key);
     if (kept === undefined) return;
-    keys.unkeep(key);
-    this.#bytes -= kept.bytes.length;
+    this.#change(keys, () => keys.unkeep(key));
     const ofSlot = this.#slots.get(keys.slot)!;
     ofSlot.delete(kept);
     if (ofSlot.size === 0) this.#slots.delete(keys.slot);
@@ -263,9 +260,10 @@ export class KeyStore {
 
   /** Runs the change, and updates the totals over all channels. */
   #change<T>(keys: Keys, change: () => T): T {
-    const { bytes, count } = keys;
+    const { bytes, reservedBytes, count } = keys;
     const result = change();
-    this.#reservedBytes += keys.bytes - bytes;
+    this.#bytes += keys.bytes - bytes;
+    this.#reservedBytes += keys.reservedBytes - reservedBytes;
     this.#count += keys.count - count;
     if (keys.bound.size > 0) this.#withBound.add(keys);
     else this.#withBound.delete(keys);

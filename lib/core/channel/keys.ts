@@ -5,8 +5,9 @@
 import type { Slot } from '../../wire/ids.js';
 import { SortedList } from '../memory/sorted-list.js';
 
-/** Heap bytes of a key, with its places in the maps. */
-export const KEY_BYTES = 500;
+/** Heap bytes of a key without its name, and of a channel that has keys, with their places in the maps. */
+const KEY_BYTES = 500;
+const CHANNEL_BYTES = 600;
 
 /** Up to this many kept entries are searched one by one for an id. */
 const UNINDEXED_MAX = 1_000;
@@ -18,7 +19,6 @@ export interface Newest {
   readonly key: string;
   readonly version: string;
   readonly stamp: number;
-  readonly id: string;
   /** The length of the entry; 0 if it removes the key. */
   readonly length: number;
 }
@@ -32,6 +32,14 @@ export interface Kept {
   readonly number: number;
 }
 
+const NO_REMOVALS: ReadonlySet<Newest> = new Set();
+const NONE_BOUND: ReadonlyMap<string, string> = new Map();
+
+/** Memory that a new key takes besides its entry. `keys`: of its channel. */
+export function bytesOfNewKey(key: string, keys: Keys | undefined): number {
+  return KEY_BYTES + key.length + (keys?.isEmpty === false ? 0 : CHANNEL_BYTES);
+}
+
 export class Keys {
   readonly channel: string;
   readonly slot: Slot;
@@ -43,9 +51,12 @@ export class Keys {
   readonly #newest = new Map<string, Newest>();
   /** Null until the channel has many keys. */
   #sorted: SortedList<Newest> | null = null;
-  readonly #removed = new Set<Newest>();
-  readonly #bound = new Map<string, string>();
-  #bytes = 0;
+  /** Null until they are needed, because there may be very many channels with one key. */
+  #removed: Set<Newest> | null = null;
+  #bound: Map<string, string> | null = null;
+  #heapBytes = 0;
+  #keptBytes = 0;
+  #valueBytes = 0;
 
   constructor(channel: string, slot: Slot, limit: number) {
     this.channel = channel;
@@ -55,26 +66,31 @@ export class Keys {
 
   /** Number of keys that have a value. */
   get count(): number {
-    return this.#newest.size - this.#removed.size;
+    return this.#newest.size - this.removed.size;
   }
 
   get isEmpty(): boolean {
     return this.#newest.size === 0;
   }
 
-  /** Memory that the keys take once all their values are kept. */
+  /** Memory that the keys take besides the entries in the channel. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#heapBytes + this.#keptBytes;
+  }
+
+  /** The same once all their values are kept. */
+  get reservedBytes(): number {
+    return this.#heapBytes + this.#valueBytes;
   }
 
   /** Keys without a value, in the order in which they lost it. */
   get removed(): ReadonlySet<Newest> {
-    return this.#removed;
+    return this.#removed ?? NO_REMOVALS;
   }
 
   /** For each value that lasts only while its user is there: that user. */
   get bound(): ReadonlyMap<string, string> {
-    return this.#bound;
+    return this.#bound ?? NONE_BOUND;
   }
 
   get kept(): ReadonlyMap<string, Kept> {
@@ -84,6 +100,7 @@ export class Keys {
   /** The key must have no kept entry. */
   keep(key: string, kept: Kept): void {
     this.#kept.set(key, kept);
+    this.#keptBytes += kept.bytes.length;
     if (this.#keptById !== null) this.#index(key, kept);
     else if (this.#kept.size > UNINDEXED_MAX) for (const [other, ofOther] of this.#kept) this.#index(other, ofOther);
   }
@@ -95,8 +112,9 @@ export class Keys {
   }
 
   unkeep(key: string): void {
-    const { id } = this.#kept.get(key)!;
+    const { id, bytes } = this.#kept.get(key)!;
     this.#kept.delete(key);
+    this.#keptBytes -= bytes.length;
     const known = this.#keptById?.get(id);
     if (typeof known === 'object' && known.size > 1) known.delete(key);
     else this.#keptById?.delete(id);
@@ -121,26 +139,27 @@ export class Keys {
       // the same entry comes again without its data if it was deleted
       if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
       this.#release(old);
-    }
+    } else this.#heapBytes += bytesOfNewKey(key, this);
     this.#newest.set(key, entry);
     if (this.#sorted !== null) this.#sorted.add(entry);
     else if (this.#newest.size > UNSORTED_MAX) this.#sorted = new SortedList(byVersion, this.#newest.values());
-    this.#bytes += KEY_BYTES + length;
-    if (length === 0) this.#removed.add(entry);
-    else if (boundTo !== undefined) this.#bound.set(key, boundTo);
+    this.#valueBytes += length;
+    if (length === 0) this.#removed = (this.#removed ?? new Set<Newest>()).add(entry);
+    else if (boundTo !== undefined) this.#bound = (this.#bound ?? new Map<string, string>()).set(key, boundTo);
     return true;
   }
 
   forget(entry: Newest): void {
     this.#newest.delete(entry.key);
+    this.#heapBytes -= bytesOfNewKey(entry.key, this);
     this.#release(entry);
   }
 
   #release(entry: Newest): void {
     this.#sorted?.delete(entry);
-    this.#removed.delete(entry);
-    this.#bound.delete(entry.key);
-    this.#bytes -= KEY_BYTES + entry.length;
+    this.#removed?.delete(entry);
+    if (this.#bound?.delete(entry.key) && this.#bound.size === 0) this.#bound = null;
+    this.#valueBytes -= entry.length;
   }
 
   /** The newest entries of the keys that have a higher version than `after`, by rising version. */
