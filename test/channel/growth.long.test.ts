@@ -131,6 +131,55 @@ test('a joining node gets its history in steps with pauses, and a new owner does
   );
 });
 
+/** Rooms with `size` keys each, of which `node` has just stopped being a holder of some. */
+function givingUp(size: number) {
+  const keyLimits = [{ pattern: '*', keys: size }];
+  const { cluster, options } = filled(0, { copies: 2, formerHolderMs: 20_000, keyLimits }, 2);
+  const node = cluster.nodes[0]!;
+  const setKeys = (room: string, count: number) => {
+    for (let i = 0; i < count; i++) {
+      cluster.publish(node, room, i, undefined, undefined, { key: `k${i}` });
+      if (i % 100 === 99) cluster.run(5);
+    }
+    cluster.run(1_000);
+  };
+  const { store, copies } = node.core.channels;
+  const rooms = Array.from({ length: 6 }, (_, i) => `room:${i}`);
+  for (const room of rooms) setKeys(room, size);
+  for (const count of [3, 4]) {
+    cluster.start({ ...options, seeds: [0] });
+    cluster.runUntil(() => cluster.agreed(count), 20_000);
+  }
+  const lost = rooms.filter((room) => !copies.table!.holdersOf(store.keys.of(room)!.slot).includes(node.core.id));
+  return { cluster, node, store, lost, kept: rooms.length - lost.length };
+}
+
+test('a former holder gives up a slot with keys in slices', (t) => {
+  doesNotGrow(
+    t,
+    (size) => {
+      const { cluster, node, store, lost, kept } = givingUp(size);
+      const meter = new WorkMeter(node);
+      cluster.run(60_000);
+      t.true(lost.length > 0);
+      t.deepEqual([store.keys.count, store.sizes.entries], [kept * size, kept * size]);
+      return meter.longestTurn;
+    },
+    600,
+  );
+});
+
+test('before another table comes, the rest of a slot that is half given up goes at once', (t) => {
+  const size = 6_000;
+  const { cluster, node, store, lost } = givingUp(size);
+  const findHalfGone = () => lost.find((room) => (store.channel(room)?.length ?? size) < size);
+  cluster.runUntil(() => findHalfGone() !== undefined, 60_000);
+  const room = findHalfGone()!;
+  const slot = store.slot(store.channel(room)!.slot.number);
+  node.core.channels.setNextTable(node.core.placement.table, cluster.now);
+  t.deepEqual([slot.logs, store.channel(room), store.keys.of(room)], [[], undefined, undefined]);
+});
+
 test('each record of a backup costs the same, and together they have every message', (t) => {
   doesNotGrow(
     t,

@@ -110,6 +110,7 @@ export class Channels {
 
   /** Adopts a table. `live`: the members that are alive. `machines`: the size of the cluster, in which earlier identities of a node do not count. */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
+    this.#keyUpkeep.beforeChange();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     this.#takeover.lose(lost, now);
@@ -121,10 +122,12 @@ export class Channels {
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
+    this.#keyUpkeep.beforeChange();
     if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
   onPeerUp(id: NodeId, generation: Generation, now: number): void {
+    this.#keyUpkeep.beforeChange();
     const peer = this.copies.connect(id, generation, now);
     this.#takeover.onPeerUp(peer);
     this.#onHoldersChange({ isUrgent: peer.isLive }, now);

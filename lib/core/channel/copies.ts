@@ -171,6 +171,11 @@ export class Copies {
     return others.every(({ id, live }) => (live ? this.peer(id).isUp : mayLoseMessages));
   }
 
+  /** Every member is alive and linked, and neither the table nor a link has changed for this long. */
+  isStableFor(ms: number, now: number): boolean {
+    return now - this.#changedAt >= ms && this.knowsEveryPublisher(now);
+  }
+
   /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */
   hasLostHolders(slot: Slot, logs: readonly SlotLog[]): boolean {
     const { copies } = this.#options;

@@ -28,13 +28,19 @@ interface Clearing {
   left: number;
 }
 
+interface SlotKeys {
+  readonly channels: Set<Keys>;
+  /** By rising number. */
+  readonly kept: Set<Kept>;
+}
+
 export class KeyStore {
   /** By channel and key, or by channel and edited message. */
   readonly disputes = new Map<string, Dispute>();
   readonly #options: ChannelsOptions;
   readonly #channels = new Map<string, Keys>();
-  /** The kept entries of each slot, by rising number. */
-  readonly #slots = new Map<Slot, Set<Kept>>();
+  /** The slots that have keys. */
+  readonly #slots = new Map<Slot, SlotKeys>();
   readonly #withBound = new Set<Keys>();
   /** By channel. */
   readonly #clearings = new Map<string, Clearing>();
@@ -70,6 +76,11 @@ export class KeyStore {
     return this.#channels.values();
   }
 
+  /** The slots that have keys. */
+  get slots(): Iterable<Slot> {
+    return this.#slots.keys();
+  }
+
   /** Channels with values that last only while their user is there. */
   get withBound(): ReadonlySet<Keys> {
     return this.#withBound;
@@ -85,7 +96,7 @@ export class KeyStore {
   }
 
   keepsIn(slot: Slot): boolean {
-    return this.#slots.has(slot);
+    return (this.#slots.get(slot)?.kept.size ?? 0) > 0;
   }
 
   limitOf(channel: string): number {
@@ -200,11 +211,18 @@ export class KeyStore {
   /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
     const { channel, version, stamp } = entry;
-    const keys = this.of(channel) ?? new Keys(channel, entry.slot, this.limitOf(channel));
-    this.#channels.set(channel, keys);
+    const keys = this.of(channel) ?? this.#addChannel(channel, entry.slot);
     // the maps hold the first string for the key anyway
     const newest = { key: keys.newestOf(key)?.key ?? key, version, stamp, length: entry.isNull ? 0 : entry.length };
     return this.#change(keys, () => keys.record(newest, entry.tagged!.while === undefined ? undefined : entry.user));
+  }
+
+  #addChannel(channel: string, slot: Slot): Keys {
+    const keys = new Keys(channel, slot, this.limitOf(channel));
+    this.#channels.set(channel, keys);
+    if (!this.#slots.has(slot)) this.#slots.set(slot, { channels: new Set(), kept: new Set() });
+    this.#slots.get(slot)!.channels.add(keys);
+    return keys;
   }
 
   /** Keeps a copy of an entry that its channel does not hold. Returns whether it became the key's value only now. */
@@ -224,7 +242,7 @@ export class KeyStore {
     this.#unkeep(keys, key);
     const kept = { version, id: messageIdOf(copy), bytes, number: ++this.#lastNumber };
     this.#change(keys, () => keys.keep(keys.newestOf(key)!.key, kept));
-    this.#slots.set(keys.slot, (this.#slots.get(keys.slot) ?? new Set<Kept>()).add(kept));
+    this.#slots.get(keys.slot)!.kept.add(kept);
     return isNew;
   }
 
@@ -246,16 +264,31 @@ export class KeyStore {
   forget(keys: Keys, newest: Newest): void {
     this.#unkeep(keys, newest.key);
     this.#change(keys, () => keys.forget(newest));
-    if (keys.isEmpty) this.#channels.delete(keys.channel);
+    if (keys.isEmpty) this.#removeChannel(keys);
+  }
+
+  /** Forgets all keys of the slot, in a time that depends only on its number of channels. */
+  forgetSlot(slot: Slot): void {
+    for (const keys of this.#slots.get(slot)?.channels ?? []) this.#removeChannel(keys);
+  }
+
+  #removeChannel(keys: Keys): void {
+    this.#bytes -= keys.bytes;
+    this.#reservedBytes -= keys.reservedBytes;
+    this.#count -= keys.count;
+    this.#channels.delete(keys.channel);
+    this.#withBound.delete(keys);
+    this.#clearings.delete(keys.channel);
+    const { channels } = this.#slots.get(keys.slot)!;
+    channels.delete(keys);
+    if (channels.size === 0) this.#slots.delete(keys.slot);
   }
 
   #unkeep(keys: Keys, key: string): void {
     const kept = keys.kept.get(key);
     if (kept === undefined) return;
     this.#change(keys, () => keys.unkeep(key));
-    const ofSlot = this.#slots.get(keys.slot)!;
-    ofSlot.delete(kept);
-    if (ofSlot.size === 0) this.#slots.delete(keys.slot);
+    this.#slots.get(keys.slot)!.kept.delete(kept);
   }
 
   /** Runs the change, and updates the totals over all channels. */
@@ -272,7 +305,7 @@ export class KeyStore {
 
   /** The kept entries of the slot, by rising number. */
   keptIn(slot: Slot): Iterable<Kept> {
-    return this.#slots.get(slot) ?? [];
+    return this.#slots.get(slot)?.kept ?? [];
   }
 }
 

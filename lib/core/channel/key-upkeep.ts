@@ -5,9 +5,9 @@
 
 import type { NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import type { Slot } from '../../wire/ids.js';
 import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
+import { FormerSlots } from './former-slots.js';
 import type { Dispute } from './key-store.js';
 import type { Keys } from './keys.js';
 import type { Owner } from './owner.js';
@@ -35,8 +35,7 @@ export class KeyUpkeep {
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
   readonly #run: (budget: number) => void;
-  /** Slots with keys of which this node is not a holder, and since when. */
-  readonly #formerSlots = new Map<Slot, number>();
+  readonly #formerSlots: FormerSlots;
   #forgetAt = 0;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
@@ -44,12 +43,18 @@ export class KeyUpkeep {
     this.#copies = copies;
     this.#owner = owner;
     this.#ports = ports;
+    this.#formerSlots = new FormerSlots(store, copies, ports.slices);
     this.#run = ports.slices.job(() => this.#work());
   }
 
   /** Call it about once a second. */
   tick(): void {
     if (this.#store.keys.wasUsed) this.#run(0);
+  }
+
+  /** Call it before a table changes or a peer connects, because a slot that is half given up must not be needed again. */
+  beforeChange(): void {
+    this.#formerSlots.finish();
   }
 
   get #now(): number {
@@ -67,12 +72,8 @@ export class KeyUpkeep {
     for (const ofChannel of keys.withBound) yield* this.#removeUnbound(ofChannel);
     if (this.#now < this.#forgetAt || !this.#ports.isTimeKnown()) return;
     this.#forgetAt = this.#now + FORGET_INTERVAL_MS;
-    const slots = new Set<Slot>();
-    for (const ofChannel of keys.all) {
-      slots.add(ofChannel.slot);
-      yield* this.#forgetRemovals(ofChannel);
-    }
-    for (const slot of slots) yield this.#checkHolders(slot);
+    for (const ofChannel of keys.all) yield* this.#forgetRemovals(ofChannel);
+    for (const slot of keys.slots) yield* this.#formerSlots.check(slot);
   }
 
   /** A new entry has a higher version than any that readers have, so all of them end up with this value. */
@@ -112,38 +113,13 @@ export class KeyUpkeep {
     const { removedKeyTtlMs, formerHolderMs } = this.#store.options;
     yield CHECK_COST;
     for (const removal of keys.removed) {
-      const isEarly = keys.removed.size > Math.max(keys.limit, REMOVALS_MIN) && this.#isStableFor(2 * formerHolderMs);
+      const isEarly =
+        keys.removed.size > Math.max(keys.limit, REMOVALS_MIN) &&
+        this.#copies.isStableFor(2 * formerHolderMs, this.#now);
       if (this.#ageOf(removal) < (isEarly ? 2 * formerHolderMs : removedKeyTtlMs)) return;
       if (keys.kept.get(removal.key)?.version !== removal.version) return;
       this.#store.keys.forget(keys, removal);
       yield CHECK_COST;
     }
-  }
-
-  /** Every member is alive and linked, and neither the table nor a link has changed for this long. */
-  #isStableFor(ms: number): boolean {
-    return this.#now - this.#copies.changedAt >= ms && this.#copies.knowsEveryPublisher(this.#now);
-  }
-
-  /** Keys never expire, so a former holder has to give them up, and must be sent all of them if it is a holder again. */
-  #checkHolders(number: Slot): number {
-    const { table, nextTable, self } = this.#copies;
-    const slot = this.#store.findSlot(number);
-    if (slot === undefined || table === null) return CHECK_COST;
-    const holders = [...table.holdersOf(number), ...(nextTable?.holdersOf(number) ?? [])];
-    const targets = this.#copies.targetsOf(slot);
-    const others = new Set(
-      [...this.#copies.peers].filter((peer) => !holders.includes(peer.id) && !targets.includes(peer)),
-    );
-    for (const log of slot.logs) log.removePeers(others);
-    const since = this.#formerSlots.get(number) ?? this.#now;
-    if (holders.includes(self.id)) this.#formerSlots.delete(number);
-    else this.#formerSlots.set(number, since);
-    const { formerHolderMs } = this.#store.options;
-    if (holders.includes(self.id) || this.#now - since < formerHolderMs || !this.#isStableFor(0)) return CHECK_COST;
-    const logs = slot.logs.filter(({ writer }) => writer !== null);
-    if (targets.length === 0 || logs.some((log) => log.progressOf(targets[0]!).match < log.end)) return CHECK_COST;
-    this.#formerSlots.delete(number);
-    return this.#store.giveUp(slot, this.#now);
   }
 }

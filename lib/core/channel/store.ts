@@ -387,20 +387,17 @@ export class ChannelStore {
     this.forgetChannel(channel);
   }
 
-  /** Removes everything of a slot that other nodes hold, as if this node had never had it. Returns the number of entries. */
-  giveUp(slot: SlotState, now: number): number {
-    const before = this.#count + this.keys.count;
+  /** Removes everything of a slot that other nodes hold, as if this node had never had it. Its entries take most of the time. */
+  giveUp(slot: SlotState, now: number): void {
     for (const channel of [...slot.channels]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);
       this.forgetChannel(channel);
     }
-    for (const keys of this.keys.all) {
-      if (keys.slot === slot.number) for (const newest of [...keys.newerThan('')]) this.keys.forget(keys, newest);
-    }
+    this.keys.forgetSlot(slot.number);
     for (const log of [...slot.logs]) slot.removeLog(log);
-    for (const name of this.#forgotten.keys()) if (name.startsWith(`${slot.number} `)) this.#forgotten.delete(name);
+    const prefix = `${slot.number} `;
+    for (const name of this.#forgotten.keys()) if (name.startsWith(prefix)) this.#forgotten.delete(name);
     this.deletions.onGivenUp();
-    return before - this.#count - this.keys.count;
   }
 
   forgetLog(log: SlotLog): void {
