@@ -114,6 +114,12 @@ export interface ChannelStats {
   readonly twoOwners: number;
 }
 
+/** A client without a session, which uses a byte stream to a service. */
+export interface OpenSocket {
+  /** Closes it if its client has lost the right to use it. */
+  enforce(): void;
+}
+
 export interface NodePorts {
   readonly random: Random;
   /** Absent if history is in memory only. */
@@ -121,6 +127,8 @@ export interface NodePorts {
   readonly commits?: CommitWatcher;
   /** `revocations.all` has changed, and should be stored. */
   revocationsChanged?(): void;
+  /** A socket leaves the set when it closes. */
+  openSockets?(): ReadonlySet<OpenSocket> | undefined;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */
   readonly savedMembership?: { read(): SavedMembership | null; write(saved: SavedMembership): void };
   /** Sends a frame over the link with `peer`, or opens one to its advertised URL. If that fails, the frame is lost. */

@@ -363,7 +363,8 @@ export class Parts {
 
   #createSpread(): RevocationSpread {
     const { slices, permissions } = this;
-    const enforcement = new Enforcement({ slices, permissions, sessions: () => this.sessions });
+    const sockets = () => this.#ports.openSockets?.() ?? new Set<never>();
+    const enforcement = new Enforcement({ slices, permissions, sessions: () => this.sessions, sockets });
     return new RevocationSpread(this.revocations, {
       // a joining node gets the revocations before it is a member, over an open link, so no URL is needed
       send: (to, message) => {

@@ -264,10 +264,8 @@ export class Node extends AppCalls {
       random: this.#random,
       ...this.#disk!.ports,
       commits: this.#unreached,
-      revocationsChanged: () => {
-        this.#accessControl.revoker.onChange();
-        this.#listeners.sockets?.enforce();
-      },
+      revocationsChanged: () => this.#accessControl.revoker.onChange(),
+      openSockets: () => this.#listeners.sockets?.tunnels,
       sendFrame: (peer, url, bytes) => {
         this.stats.framesOut++;
         this.stats.frameBytesOut += bytes.length;

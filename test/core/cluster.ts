@@ -3,7 +3,7 @@
  * the real codec, and random numbers come from a seed. For fault injection, use the simulator in test/sim.
  */
 
-import type { DrainProgress, NodePorts, NodeState } from '../../lib/core/api.js';
+import type { DrainProgress, NodePorts, NodeState, OpenSocket } from '../../lib/core/api.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { Core } from '../../lib/core/node.js';
@@ -32,6 +32,7 @@ export interface TestNode {
   alive: boolean;
   states: NodeState[];
   readonly warnings: string[];
+  readonly sockets: Set<OpenSocket>;
   /** The last that it has reported. */
   drainProgress?: DrainProgress;
   needsFlush: boolean;
@@ -138,7 +139,16 @@ export class TestCluster {
       },
       this.#ports(index),
     );
-    const node: TestNode = { index, url, core, alive: true, states: [], warnings: [], needsFlush: false };
+    const node: TestNode = {
+      index,
+      url,
+      core,
+      alive: true,
+      states: [],
+      warnings: [],
+      sockets: new Set(),
+      needsFlush: false,
+    };
     this.nodes.push(node);
     if (options.records !== undefined) core.restore(options.records, this.now);
     core.start(this.now);
@@ -308,6 +318,7 @@ export class TestCluster {
     };
     return {
       random: this.#random,
+      openSockets: () => self().sockets,
       ...(this.busyShare && { busyShare: this.busyShare }),
       ...(this.onWriting === undefined
         ? {}

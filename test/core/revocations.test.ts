@@ -131,6 +131,27 @@ test('tokens can be revoked by id, by user and by time of issue, which closes th
   t.true(withNewToken.every((sink) => sink.closed === undefined));
 });
 
+test('many sockets are checked over several turns, and the answer comes after the last', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(2);
+  const { sockets, core } = cluster.nodes[1]!;
+  for (let i = 0; i < 2_000; i++) {
+    const socket = { enforce: () => void sockets.delete(socket) };
+    sockets.add(socket);
+  }
+  const open = [sockets.size];
+  const flush = core.flush.bind(core);
+  core.flush = (now) => {
+    flush(now);
+    open.push(sockets.size);
+  };
+  const openAtAnswer: number[] = [];
+  cluster.nodes[0]!.core.revoke({ kind: 'user', subject: 'ann' }, () => openAtAnswer.push(sockets.size), cluster.now);
+  cluster.run(1_000);
+  t.deepEqual(openAtAnswer, [0]);
+  t.true(open.slice(1).every((count, i) => open[i]! - count <= 200));
+});
+
 test('a node that was cut off applies the missed revocations once it has a link again', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3);

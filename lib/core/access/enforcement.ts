@@ -1,9 +1,10 @@
 /**
  * Ends the connections and subscriptions that new revocations forbid. Those of one user end at once. To find the others, all
- * sessions are checked in slices, and one pass serves all revocations that came before it began.
+ * sessions and sockets are checked in slices, and one pass serves all revocations that came before it began.
  */
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Revocation } from '../../wire/revocations.js';
+import type { OpenSocket } from '../api.js';
 import type { Session } from '../session/session.js';
 import { COST_PER_SHARE, type Slices } from '../slices.js';
 import type { Permissions } from './permissions.js';
@@ -16,12 +17,14 @@ export interface EnforcementPorts {
   readonly slices: Pick<Slices, 'job' | 'now'>;
   readonly permissions: Permissions;
   sessions(): { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
+  sockets(): ReadonlySet<OpenSocket>;
 }
 
 /** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
 type Effect = 'refresh' | 'check';
 
 interface Pass {
+  /** On sessions. Every pass checks the sockets. */
   readonly effects: Set<Effect>;
   readonly onDone: (() => void)[];
 }
@@ -40,16 +43,15 @@ export class Enforcement {
 
   enforce(revocations: readonly Revocation[], now: number): void {
     this.#calledAt = now;
+    const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
       if (kind !== 'token' && subject !== '') {
         for (const session of this.#ports.sessions().ofUser(subject)) this.#apply(effect, session, now);
-      } else {
-        this.#next ??= { effects: new Set(), onDone: [] };
-        this.#next.effects.add(effect);
-      }
+      } else next.effects.add(effect);
     }
-    if (this.#next !== null) this.#run(COST_PER_SHARE);
+    this.#next = next;
+    this.#run(COST_PER_SHARE);
   }
 
   /** Calls back once all revocations so far are enforced, which is usually at once. */
@@ -63,9 +65,14 @@ export class Enforcement {
     while (this.#next !== null) {
       const pass = this.#next;
       [this.#running, this.#next] = [pass, null];
-      for (const session of this.#ports.sessions().all()) {
+      for (const session of pass.effects.size > 0 ? this.#ports.sessions().all() : []) {
         for (const effect of pass.effects)
           yield this.#apply(effect, session, Math.max(this.#calledAt, this.#ports.slices.now));
+      }
+      const sockets = this.#ports.sockets();
+      for (const socket of sockets) {
+        socket.enforce();
+        yield sockets.has(socket) ? CHECK_COST : CHANGE_COST;
       }
       this.#running = null;
       for (const onDone of pass.onDone) onDone();

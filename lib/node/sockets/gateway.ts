@@ -121,9 +121,8 @@ export class SocketGateway {
     response.end(packet);
   }
 
-  /** Closes the sockets that a new revocation forbids. It only reads from the core, so the core may call it. */
-  enforce(): void {
-    for (const tunnel of this.#tunnels) tunnel.enforce();
+  get tunnels(): ReadonlySet<Tunnel> {
+    return this.#tunnels;
   }
 
   stop(): void {

@@ -1,5 +1,6 @@
 /** An open socket on the node that holds it: the TCP connection to the service, and the rights and quotas of its client. */
 import type { Socket } from 'node:net';
+import type { OpenSocket } from '../../core/api.js';
 import { CLOSE, type HalodError } from '../../wire/errors.js';
 import { SERVICE_FAILED, type SocketClose } from '../../wire/socket-stream.js';
 import type { Allowance } from '../limits/quotas.js';
@@ -27,7 +28,7 @@ export function closeFor({ code, message, status }: HalodError): SocketClose {
   return [4_000 + status, `${code}: ${message}`];
 }
 
-export abstract class Tunnel implements TokenBearer, ClientBacklog {
+export abstract class Tunnel implements OpenSocket, TokenBearer, ClientBacklog {
   readonly allowance: Allowance;
   protected readonly service: Socket;
   protected readonly rights: SocketRights;
@@ -71,7 +72,7 @@ export abstract class Tunnel implements TokenBearer, ClientBacklog {
     return this.rights.access.user;
   }
 
-  /** Call it when the client's rights may have changed. */
+  /** It only reads from the core, so the core may call it. */
   enforce(): void {
     this.#closeIfForbidden();
     this.rights.refresh(() => this.#closeIfForbidden());
