@@ -201,12 +201,7 @@ export class Parts {
       broadcast: (clients) => {
         const last = this.load.ownReport;
         if (last === undefined) return 0;
-        const message = {
-          type: 'load',
-          connections: this.sessions.admitted.size,
-          report: { ...last, clients },
-        } as const;
-        for (const peer of this.network.linked) this.network.sendRouting(peer, message);
+        this.network.sendLoad({ type: 'load', connections: this.sessions.admitted.size, report: { ...last, clients } });
         return this.network.linked.size;
       },
     });

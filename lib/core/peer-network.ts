@@ -17,6 +17,8 @@ export const REPORT_INTERVAL_MS = 2_000;
 /** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
 const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
 
+type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
+
 export interface PeerNetworkPorts {
   /** undefined if the peer is not a member, or not yet. */
   urlOf(peer: NodeId): string | undefined;
@@ -25,7 +27,7 @@ export interface PeerNetworkPorts {
   /** Digest of this node's view of the members. */
   viewDigest(): string;
   iteration(): string;
-  load(now: number): Extract<RoutingMessage, { type: 'load' }>;
+  load(now: number): LoadMessage;
   sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void;
   requestFlush(): void;
 }
@@ -41,8 +43,9 @@ export class PeerNetwork {
   readonly #connections = new Map<NodeId, number>();
   /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
   readonly #oldPeers = new Set<NodeId>();
-  /** New members, which need this node's time again: what it sent before they were members was dropped. */
+  /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
+  #lastLoad: LoadMessage | null = null;
   #nextReportAt = 0;
 
   constructor(clock: ClusterClock, ports: PeerNetworkPorts) {
@@ -69,7 +72,7 @@ export class PeerNetwork {
     else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
     this.#unreachable.delete(peer);
-    this.#sendTime(peer, now);
+    this.#greet(peer, now);
   }
 
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
@@ -133,15 +136,18 @@ export class PeerNetwork {
   }
 
   tick(now: number): void {
-    for (const peer of this.#newMembers) if (this.#linked.has(peer)) this.#sendTime(peer, now);
+    for (const peer of this.#newMembers) if (this.#linked.has(peer)) this.#greet(peer, now);
     this.#newMembers.clear();
     if (now < this.#nextReportAt) return;
     this.#nextReportAt = now + REPORT_INTERVAL_MS;
-    const load = this.#ports.load(now);
-    for (const peer of this.#linked) {
-      this.sendRouting(peer, load);
-      this.#sendTime(peer, now);
-    }
+    this.sendLoad(this.#ports.load(now));
+    for (const peer of this.#linked) this.#sendTime(peer, now);
+  }
+
+  /** Sends it to all linked peers, and to those that link before the next one. */
+  sendLoad(load: LoadMessage): void {
+    this.#lastLoad = load;
+    for (const peer of this.#linked) this.sendRouting(peer, load);
   }
 
   nextWakeAt(): number {
@@ -195,6 +201,12 @@ export class PeerNetwork {
 
   #outboxOf(peer: NodeId): PeerOutbox {
     return this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox()).get(peer)!;
+  }
+
+  /** A peer sends no readers to a node whose load it does not know. */
+  #greet(peer: NodeId, now: number): void {
+    if (this.#lastLoad !== null) this.sendRouting(peer, this.#lastLoad);
+    this.#sendTime(peer, now);
   }
 
   #sendTime(peer: NodeId, now: number): void {

@@ -59,8 +59,6 @@ class Venue {
 
   constructor(nodes: number, options: Parameters<TestCluster['start']>[0] = {}) {
     this.cluster.startAll(nodes, options);
-    // until all have reported their load
-    this.cluster.run(2_100);
   }
 
   /** Ten readers arrive every 10 ms, all at the first node. */

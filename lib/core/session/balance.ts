@@ -66,7 +66,7 @@ export class ClientBalance {
   #peersCrowds: ReadonlySet<string> = new Set();
   #withoutSession = 0;
   #reportedClients = 0;
-  /** A crowd or a peer is new since the last report. */
+  /** A crowd is new since the last report. */
   #hasNews = false;
   #nextReportAt = 0;
 
@@ -163,7 +163,6 @@ export class ClientBalance {
     const previous = this.#peers.get(from)?.report;
     if (report === undefined) this.#peers.delete(from);
     else this.#peers.set(from, { report, sent: 0 });
-    if (previous === undefined && report !== undefined && this.#crowds.size > 0) this.#hasNews = true;
     if (String(previous?.crowds ?? []) === String(report?.crowds ?? [])) return;
     this.#peersCrowds = new Set([...this.#peers.values()].flatMap((peer) => peer.report.crowds));
   }
