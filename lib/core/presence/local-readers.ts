@@ -4,6 +4,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
 import { Deque } from '../memory/deque.js';
 import { isVisibleClient } from './census.js';
+import type { Departure } from './departures.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader } from './types.js';
@@ -39,6 +40,8 @@ export class LocalReaders {
   #connectedAnonymous = 0;
   /** The same times for anonymous readers without a connection. A new anonymous reader is taken for the first of them. */
   readonly #leavingAnonymous = new Deque<number>();
+  /** No reader without a connection counts as gone before this time. */
+  #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
   /** Versions of the last complete report, and in the last request of the owner. */
@@ -98,6 +101,17 @@ export class LocalReaders {
     }
     this.#connectedAnonymous--;
     this.#leavingAnonymous.push(goneAt);
+  }
+
+  /** The connection ended before the owner asked for reports. Call it before any reader is counted or added. */
+  addDeparture({ member, goneAt }: Departure): void {
+    if (member.user === '') return void this.#leavingAnonymous.push(goneAt);
+    this.#users.set(member.user, { readers: [], member });
+    this.#leaving.set(member.user, goneAt);
+  }
+
+  keepLeavingUntil(until: number): void {
+    this.#keepsLeavingUntil = until;
   }
 
   /** Removes one connection of a user. Returns true if the user has no other. */
@@ -204,6 +218,7 @@ export class LocalReaders {
   }
 
   #removeExpired(now: number): void {
+    if (now < this.#keepsLeavingUntil) return;
     for (const [user, goneAt] of this.#leaving) {
       if (now < goneAt || this.#changed.size > PART) break;
       this.#leaving.delete(user);

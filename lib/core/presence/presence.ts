@@ -9,6 +9,7 @@ import type { ResultCallback } from '../api.js';
 import { Deque } from '../memory/deque.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
+import { Departures } from './departures.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
@@ -30,6 +31,7 @@ export class ChannelPresence {
   readonly #queries: PresenceQueries;
   #observer: PresenceObserver | null = null;
   readonly #localReaders = new Map<string, LocalReaders>();
+  readonly #departures = new Departures();
   /** Channels whose readers have changed since the last report. */
   readonly #toReport = new Set<LocalReaders>();
   /** Channels whose report has further parts. */
@@ -50,6 +52,7 @@ export class ChannelPresence {
   readonly #nextVersion = (): number => ++this.#lastVersion;
   #nextBatchAt = 0;
   #renewAt = 0;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
 
   constructor(ports: PresencePorts) {
     const send = (to: NodeId, message: PresenceMessage): void => {
@@ -111,9 +114,10 @@ export class ChannelPresence {
 
   /** A client has subscribed to the channel. Ignores hidden ones: the app itself, and polls that do not wait. */
   attach(reader: ClientReader, now: number): void {
-    if (!reader.session.isHidden) this.#observeIfServed(reader.channel, true, now);
+    if (reader.session.isHidden) return;
+    this.#observeIfServed(reader.channel, true, now);
     const local = this.#localReaders.get(reader.channel);
-    if (local === undefined || reader.session.isHidden) return;
+    if (local === undefined) return this.#departures.delete(reader.channel, reader.session.user);
     local.add(reader);
     this.#toReport.add(local);
   }
@@ -125,6 +129,9 @@ export class ChannelPresence {
 
   /** The client's connection has ended, and another may replace it. */
   onDisconnect(reader: ClientReader, now: number): void {
+    const { channel, session } = reader;
+    if (!session.isHidden && !this.#localReaders.has(channel))
+      this.#departures.add(channel, this.#states.describe(session.user, [reader]), now);
     this.#detach(reader, (local) => local.onDisconnect(reader, now));
   }
 
@@ -246,6 +253,7 @@ export class ChannelPresence {
   }
 
   onTable(now: number): void {
+    this.#tableChangedAt = now;
     // first, because it needs the rosters of the slots that were lost
     this.#observer?.onTable(now);
     this.#rosters.onTable(now);
@@ -274,7 +282,8 @@ export class ChannelPresence {
 
   nextWakeAt(): number {
     const hasWork = this.#toReport.size > 0 || this.#rosters.isPending || this.#views.isPending;
-    const isUsed = this.#observer !== null || this.#localReaders.size + this.#rosters.size + this.#views.size > 0;
+    const channels = this.#localReaders.size + this.#departures.size + this.#rosters.size + this.#views.size;
+    const isUsed = this.#observer !== null || channels > 0;
     const at = hasWork ? this.#nextBatchAt : isUsed ? this.#renewAt : Number.POSITIVE_INFINITY;
     return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
   }
@@ -348,6 +357,7 @@ export class ChannelPresence {
       this.#toReport.delete(local);
       this.#unfinished.delete(local);
     }
+    yield* this.#departures.expire(now);
   }
 
   #handle(from: NodeId, m: PresenceMessage, now: number): void {
@@ -392,7 +402,11 @@ export class ChannelPresence {
     if (local === undefined) {
       local = new LocalReaders(channel, this.#ports.readersOf(channel), this.#states, this.#nextVersion);
       this.#localReaders.set(channel, local);
+      for (const departure of this.#departures.take(channel, now)) local.addDeparture(departure);
+      if (local.isPending) this.#toReport.add(local);
     }
+    // a user may have moved on to a node that a new owner only finds with the user's next long-poll
+    if (version === 0) local.keepLeavingUntil(this.#tableChangedAt + PRESENCE_TIMES.settleMs);
     local.tracker = from;
     local.trackedUntil = now + PRESENCE_TIMES.leaseMs;
     // an owner with wire version 1 takes the first part for the whole report, so the others must come with it

@@ -1,0 +1,51 @@
+/**
+ * Readers whose connection has just ended, in channels for which no owner has asked for reports. A long-poll may be over before
+ * the owner's `track` arrives, and its user must be reported all the same.
+ */
+import { LIMITS } from '../../wire/limits.js';
+import type { PresentUser } from '../../wire/presence.js';
+import { entriesOf, visitInSteps } from '../visit-in-steps.js';
+import { CHECK_COST, PRESENCE_TIMES } from './times.js';
+
+export interface Departure {
+  readonly member: PresentUser;
+  readonly goneAt: number;
+}
+
+export class Departures {
+  /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
+  readonly #channels = new Map<string, Map<string, Departure>>();
+
+  get size(): number {
+    return this.#channels.size;
+  }
+
+  add(channel: string, member: PresentUser, now: number): void {
+    const users = this.#channels.get(channel) ?? new Map<string, Departure>();
+    this.#channels.set(channel, users);
+    users.delete(member.user);
+    // a room with more users is not listed anyway
+    if (users.size >= LIMITS.presenceListedMax) return;
+    users.set(member.user, { member, goneAt: now + PRESENCE_TIMES.goneMs });
+  }
+
+  delete(channel: string, user: string): void {
+    this.#channels.get(channel)?.delete(user);
+  }
+
+  /** Removes the channel's departures, and returns those whose readers may still come back. */
+  take(channel: string, now: number): Departure[] {
+    const departures = [...(this.#channels.get(channel)?.values() ?? [])];
+    this.#channels.delete(channel);
+    return departures.filter(({ goneAt }) => now < goneAt);
+  }
+
+  expire(now: number): Iterable<number, void> {
+    return visitInSteps(entriesOf(this.#channels), ([channel, users]) => {
+      const cost = CHECK_COST * (1 + users.size);
+      for (const [user, { goneAt }] of users) if (now >= goneAt) users.delete(user);
+      if (users.size === 0) this.#channels.delete(channel);
+      return cost;
+    });
+  }
+}
