@@ -7,6 +7,9 @@ import type { PresentUser } from '../../wire/presence.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import { CHECK_COST, PRESENCE_TIMES } from './times.js';
 
+/** Users and channels together, so that mass leaving takes little memory. Beyond it, a poll only counts if `track` finds it open. */
+export const DEPARTURES_MAX = 20_000;
+
 export interface Departure {
   readonly member: PresentUser;
   readonly goneAt: number;
@@ -15,35 +18,39 @@ export interface Departure {
 export class Departures {
   /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
   readonly #channels = new Map<string, Map<string, Departure>>();
+  #userCount = 0;
 
   get size(): number {
     return this.#channels.size;
   }
 
   add(channel: string, member: PresentUser, now: number): void {
+    this.delete(channel, member.user);
+    if (this.#userCount + this.size >= DEPARTURES_MAX) return;
     const users = this.#channels.get(channel) ?? new Map<string, Departure>();
     this.#channels.set(channel, users);
-    users.delete(member.user);
     // a room with more users is not listed anyway
     if (users.size >= LIMITS.presenceListedMax) return;
     users.set(member.user, { member, goneAt: now + PRESENCE_TIMES.goneMs });
+    this.#userCount++;
   }
 
   delete(channel: string, user: string): void {
-    this.#channels.get(channel)?.delete(user);
+    if (this.#channels.get(channel)?.delete(user)) this.#userCount--;
   }
 
   /** Removes the channel's departures, and returns those whose readers may still come back. */
   take(channel: string, now: number): Departure[] {
     const departures = [...(this.#channels.get(channel)?.values() ?? [])];
     this.#channels.delete(channel);
+    this.#userCount -= departures.length;
     return departures.filter(({ goneAt }) => now < goneAt);
   }
 
   expire(now: number): Iterable<number, void> {
     return visitInSteps(entriesOf(this.#channels), ([channel, users]) => {
       const cost = CHECK_COST * (1 + users.size);
-      for (const [user, { goneAt }] of users) if (now >= goneAt) users.delete(user);
+      for (const [user, { goneAt }] of users) if (now >= goneAt) this.delete(channel, user);
       if (users.size === 0) this.#channels.delete(channel);
       return cost;
     });
