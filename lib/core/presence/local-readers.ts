@@ -4,7 +4,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
 import { Deque } from '../memory/deque.js';
 import { isVisibleClient } from './census.js';
-import type { Departure } from './departures.js';
+import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader } from './types.js';
@@ -104,7 +104,7 @@ export class LocalReaders {
   }
 
   /** The connection ended before the owner asked for reports. Call it before any reader is counted or added. */
-  addDeparture({ member, goneAt }: Departure): void {
+  addEnded({ member, goneAt }: EndedReader): void {
     if (member.user === '') return void this.#leavingAnonymous.push(goneAt);
     this.#users.set(member.user, { readers: [], member });
     this.#leaving.set(member.user, goneAt);

@@ -9,7 +9,7 @@ import type { ResultCallback } from '../api.js';
 import { Deque } from '../memory/deque.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
-import { Departures } from './departures.js';
+import { EndedReaders } from './ended-readers.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
 import { type ObserverPorts, PresenceObserver } from './observer.js';
@@ -31,7 +31,7 @@ export class ChannelPresence {
   readonly #queries: PresenceQueries;
   #observer: PresenceObserver | null = null;
   readonly #localReaders = new Map<string, LocalReaders>();
-  readonly #departures = new Departures();
+  readonly #endedReaders = new EndedReaders();
   /** Channels whose readers have changed since the last report. */
   readonly #toReport = new Set<LocalReaders>();
   /** Channels whose report has further parts. */
@@ -117,7 +117,7 @@ export class ChannelPresence {
     if (reader.session.isHidden) return;
     this.#observeIfServed(reader.channel, true, now);
     const local = this.#localReaders.get(reader.channel);
-    if (local === undefined) return this.#departures.delete(reader.channel, reader.session.user);
+    if (local === undefined) return this.#endedReaders.delete(reader.channel, reader.session.user);
     local.add(reader);
     this.#toReport.add(local);
   }
@@ -131,7 +131,7 @@ export class ChannelPresence {
   onDisconnect(reader: ClientReader, now: number): void {
     const { channel, session } = reader;
     if (!session.isHidden && !this.#localReaders.has(channel))
-      this.#departures.add(channel, this.#states.describe(session.user, [reader]), now);
+      this.#endedReaders.add(channel, this.#states.describe(session.user, [reader]), now);
     this.#detach(reader, (local) => local.onDisconnect(reader, now));
   }
 
@@ -282,7 +282,7 @@ export class ChannelPresence {
 
   nextWakeAt(): number {
     const hasWork = this.#toReport.size > 0 || this.#rosters.isPending || this.#views.isPending;
-    const channels = this.#localReaders.size + this.#departures.size + this.#rosters.size + this.#views.size;
+    const channels = this.#localReaders.size + this.#endedReaders.size + this.#rosters.size + this.#views.size;
     const isUsed = this.#observer !== null || channels > 0;
     const at = hasWork ? this.#nextBatchAt : isUsed ? this.#renewAt : Number.POSITIVE_INFINITY;
     return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
@@ -357,7 +357,7 @@ export class ChannelPresence {
       this.#toReport.delete(local);
       this.#unfinished.delete(local);
     }
-    yield* this.#departures.expire(now);
+    yield* this.#endedReaders.expire(now);
   }
 
   #handle(from: NodeId, m: PresenceMessage, now: number): void {
@@ -402,7 +402,7 @@ export class ChannelPresence {
     if (local === undefined) {
       local = new LocalReaders(channel, this.#ports.readersOf(channel), this.#states, this.#nextVersion);
       this.#localReaders.set(channel, local);
-      for (const departure of this.#departures.take(channel, now)) local.addDeparture(departure);
+      for (const ended of this.#endedReaders.take(channel, now)) local.addEnded(ended);
       if (local.isPending) this.#toReport.add(local);
     }
     // a user may have moved on to a node that a new owner only finds with the user's next long-poll

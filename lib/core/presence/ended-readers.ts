@@ -8,16 +8,16 @@ import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import { CHECK_COST, PRESENCE_TIMES } from './times.js';
 
 /** Users and channels together, so that mass leaving takes little memory. Beyond it, a poll only counts if `track` finds it open. */
-export const DEPARTURES_MAX = 20_000;
+export const ENDED_READERS_MAX = 20_000;
 
-export interface Departure {
+export interface EndedReader {
   readonly member: PresentUser;
   readonly goneAt: number;
 }
 
-export class Departures {
+export class EndedReaders {
   /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
-  readonly #channels = new Map<string, Map<string, Departure>>();
+  readonly #channels = new Map<string, Map<string, EndedReader>>();
   #userCount = 0;
 
   get size(): number {
@@ -26,8 +26,8 @@ export class Departures {
 
   add(channel: string, member: PresentUser, now: number): void {
     this.delete(channel, member.user);
-    if (this.#userCount + this.size >= DEPARTURES_MAX) return;
-    const users = this.#channels.get(channel) ?? new Map<string, Departure>();
+    if (this.#userCount + this.size >= ENDED_READERS_MAX) return;
+    const users = this.#channels.get(channel) ?? new Map<string, EndedReader>();
     this.#channels.set(channel, users);
     // a room with more users is not listed anyway
     if (users.size >= LIMITS.presenceListedMax) return;
@@ -39,12 +39,12 @@ export class Departures {
     if (this.#channels.get(channel)?.delete(user)) this.#userCount--;
   }
 
-  /** Removes the channel's departures, and returns those whose readers may still come back. */
-  take(channel: string, now: number): Departure[] {
-    const departures = [...(this.#channels.get(channel)?.values() ?? [])];
+  /** Removes the channel, and returns those of its readers that may still come back. */
+  take(channel: string, now: number): EndedReader[] {
+    const ended = [...(this.#channels.get(channel)?.values() ?? [])];
     this.#channels.delete(channel);
-    this.#userCount -= departures.length;
-    return departures.filter(({ goneAt }) => now < goneAt);
+    this.#userCount -= ended.length;
+    return ended.filter(({ goneAt }) => now < goneAt);
   }
 
   expire(now: number): Iterable<number, void> {

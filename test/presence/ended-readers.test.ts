@@ -1,0 +1,16 @@
+import test from 'ava';
+import { ENDED_READERS_MAX, EndedReaders } from '../../lib/core/presence/ended-readers.js';
+
+test('only so many ended connections are remembered, and those that expire or are taken make room', (t) => {
+  const ended = new EndedReaders();
+  const leaveAll = (now: number) => {
+    for (let i = 0; i < ENDED_READERS_MAX; i++)
+      ended.add(`room${i}`, { user: 'ann', info: '', state: '', stateAt: 0 }, now);
+    t.is(ended.size, ENDED_READERS_MAX / 2);
+  };
+  leaveAll(0);
+  t.is(ended.take('room0', 0).length, 1);
+  Array.from(ended.expire(10_000));
+  t.is(ended.size, 0);
+  leaveAll(10_000);
+});
