@@ -1,7 +1,7 @@
 import test from 'ava';
 import { ENDED_READERS_MAX, EndedReaders } from '../../lib/core/presence/ended-readers.js';
 
-test('only so many ended connections are remembered, and those that expire or are taken make room', (t) => {
+test('ended readers are capped, and taking or expiring them frees capacity', (t) => {
   const ended = new EndedReaders();
   const leaveAll = (now: number) => {
     for (let i = 0; i < ENDED_READERS_MAX; i++)
