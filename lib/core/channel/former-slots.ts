@@ -1,5 +1,5 @@
 /** Keys never expire, so a former holder of their slot has to give it up, and must be sent all of it if it is a holder again. */
-import type { Slot } from '../../wire/ids.js';
+import type { NodeId, Slot } from '../../wire/ids.js';
 import type { Slices } from '../slices.js';
 import type { Copies } from './copies.js';
 import type { SlotState } from './slot.js';
@@ -29,7 +29,10 @@ export class FormerSlots {
   *check(number: Slot): Generator<number, void> {
     yield CHECK_COST;
     const slot = this.#store.findSlot(number);
-    if (slot === undefined || !this.#isDue(slot)) return;
+    if (slot === undefined || this.#copies.table === null) return;
+    const holders = [this.#copies.table, this.#copies.nextTable].flatMap((table) => table?.holdersOf(number) ?? []);
+    this.#forgetFormerHolders(slot, holders);
+    if (!this.#isDue(slot, holders)) return;
     this.#leaving = slot;
     for (const channel of [...slot.channels]) {
       while (this.#leaving === slot && channel.length > 0 && this.#ownerHasAll(slot)) {
@@ -50,17 +53,19 @@ export class FormerSlots {
     this.#store.giveUp(slot, this.#slices.now);
   }
 
-  /** Also forgets what other former holders have confirmed, because they give up the slot too. */
-  #isDue(slot: SlotState): boolean {
-    const { table, nextTable, self, peers } = this.#copies;
-    if (table === null) return false;
+  /** Forgets what other former holders have confirmed, because they give up the slot too. */
+  #forgetFormerHolders(slot: SlotState, holders: readonly NodeId[]): void {
+    const targets = this.#copies.targetsOf(slot);
+    const others = new Set(
+      [...this.#copies.peers].filter((peer) => !holders.includes(peer.id) && !targets.includes(peer)),
+    );
+    for (const log of slot.logs) log.removePeers(others);
+  }
+
+  #isDue(slot: SlotState, holders: readonly NodeId[]): boolean {
     const { number } = slot;
     const { now } = this.#slices;
-    const holders = [...table.holdersOf(number), ...(nextTable?.holdersOf(number) ?? [])];
-    const targets = this.#copies.targetsOf(slot);
-    const others = new Set([...peers].filter((peer) => !holders.includes(peer.id) && !targets.includes(peer)));
-    for (const log of slot.logs) log.removePeers(others);
-    if (holders.includes(self.id)) {
+    if (holders.includes(this.#copies.self.id)) {
       this.#since.delete(number);
       return false;
     }
