@@ -116,16 +116,10 @@ export class LongPoll<M> implements SessionSink {
   // missed messages
 
   #catchUp(index: number): void {
-    const { positions, after, starts, waitMs, presence, directUrlOf } = this.#request;
+    const { positions, after, starts } = this.#request;
     const channel = positions.channels[index];
     if (this.#isFinished) return;
-    if (channel === undefined) {
-      const isDue = this.messages.length > 0 || this.gaps.length > 0;
-      // even if every poll finds messages, a client needs a session to be seen by others, or to learn of other nodes
-      if (waitMs === 0 || (isDue && !presence?.size && directUrlOf === undefined)) this.finish(null);
-      else this.#open();
-      return;
-    }
+    if (channel === undefined) return this.#onCaughtUp();
     const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
     // even if the answer is full, one message of each channel, so that a busy channel does not hold up the others
     const isFull = this.#missedBytes >= LIMITS.pollBytesMax;
@@ -147,6 +141,16 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.requestFlush();
   }
 
+  #onCaughtUp(): void {
+    const { waitMs, presence, directUrlOf } = this.#request;
+    if (waitMs === 0) return this.finish(null);
+    const isDue = this.messages.length > 0 || this.gaps.length > 0;
+    // members and the addresses of other nodes only come through a session
+    if (isDue && !presence?.size && directUrlOf === undefined) this.finish(null);
+    // a finished poll opens one too, until `release`, or a reader whose every poll finds messages would seem to have left
+    this.#open();
+  }
+
   #addMissed(channel: string, { entries, position, gapReason }: HistoryResult): void {
     let taken = 0;
     while (taken < entries.length && (taken === 0 || this.#missedBytes < LIMITS.pollBytesMax)) {
@@ -165,9 +169,10 @@ export class LongPoll<M> implements SessionSink {
   #open(): void {
     const { user, address = '', grants, firstConnectedAt, info = '', positions, waitMs } = this.#request;
     const { core, now } = this.#ports;
-    const startOf = (channel: string): After => positions.positionOf(channel) ?? this.#request.after;
+    const startOf = (channel: string): After =>
+      this.#isFinished ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
     this.#isDue = this.messages.length > 0 || this.gaps.length > 0;
-    this.#ports.setTimer(waitMs);
+    if (!this.#isFinished) this.#ports.setTimer(waitMs);
     this.#session = core.openSession(
       this,
       {
