@@ -51,6 +51,14 @@ export const HISTORY_OPTIONS = [
     group: 'delivery',
     help: 'bytes kept for all channels on this node, copies included; the oldest messages are deleted first',
   }),
+  option('fillRate', {
+    name: 'fill-rate',
+    placeholder: 'SIZE',
+    kind: { type: 'bytes', min: MiB, max: 1_024 * MiB },
+    default: 16 * MiB,
+    group: 'delivery',
+    help: 'the most history a second that all nodes together send to one that joins; set it on all nodes',
+  }),
   option('data', {
     name: 'data',
     placeholder: 'DIR',

@@ -93,6 +93,7 @@ export interface NodeOptions {
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
+  readonly fillRate: number;
   readonly keys: number;
   /** Queues whose entries become messages. Give every node the same ones. */
   readonly sources: readonly SourceOptions[];

@@ -55,6 +55,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       rules: [...ofSources, ...channelRules(options)],
       keyLimits: [...ofSources, ...keyLimits(options)],
       historyBytesPerNode: options.historyMemory,
+      fillBytesPerSecond: options.fillRate,
     },
     relay: options.relay,
     sessionsPerSecond: options.connectRate,

@@ -7,7 +7,7 @@ import { compaction, eviction, smallChannels } from './cases/full-node.js';
 import { clearedKeys, fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
 import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
-import { backup, handover, joining, newChannels } from './cases/moving-history.js';
+import { backup, handover, joining, newChannels, slowJoining } from './cases/moving-history.js';
 import { presence } from './cases/presence.js';
 
 /** The case on fewer nodes, so that each can have a core of its own. Each node has as many readers as before. */
@@ -41,4 +41,5 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   newChannels,
   handover,
   joining,
+  slowJoining,
 ];

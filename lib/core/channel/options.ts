@@ -38,6 +38,8 @@ export interface ChannelsOptions {
   readonly formerHolderMs: number;
   /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
   readonly historyBytesPerNode: number;
+  /** The most that a joining node gets of older entries. Each live node sends an equal part. */
+  readonly fillBytesPerSecond: number;
   /**
    * The journal is rewritten when it has grown by this factor since the last rewrite, and is longer than `journalBytesMin`.
    * Higher values lead to longer files, lower ones to more frequent rewrites.
@@ -83,6 +85,7 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   removedKeyTtlMs: 7 * 24 * 3_600_000,
   formerHolderMs: 5 * 60_000,
   historyBytesPerNode: 256 * 1024 * 1024,
+  fillBytesPerSecond: 16 * 1024 * 1024,
   journalGrowth: 3,
   journalBytesMin: 64 * 1024 * 1024,
   takeoverDelayMs: 50,

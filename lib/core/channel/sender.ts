@@ -20,12 +20,8 @@ const ASK_ABOVE_ENTRIES = 16;
 
 /** Looking at a slot of the backlog takes as long as sending this many bytes. */
 const SLOT_BYTES = 1_024;
-/**
- * The rest after a step of the backlog. A joining node gets steps from all others, and nothing is at risk while it waits, so
- * for it the rest is longer with each of them.
- */
+/** The rest after a step of the backlog, for a peer that is not joining: copies are missing, or a drain has a deadline. */
 const BACKLOG_REST_MS = 1;
-const JOINING_REST_MS_PER_NODE = 2;
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -103,14 +99,21 @@ export class Sender {
   }
 
   #addBacklog(peer: Peer, lastEntries: LastEntry[], now: number): void {
-    let bytesMax = this.#pieces.length + COPY_STEP_BYTES;
-    for (const slot of peer.backlog) {
+    const start = this.#pieces.length;
+    let bytesMax = start + COPY_STEP_BYTES;
+    for (const slot of peer.backlog()) {
       if (this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.onBacklogSent(slot);
       bytesMax -= SLOT_BYTES;
-      if (this.#pieces.length < bytesMax) continue;
-      const senders = this.#copies.livePeers().length;
-      return peer.pauseBacklog(now + (this.#isJoining(peer) ? JOINING_REST_MS_PER_NODE * senders : BACKLOG_REST_MS));
+      if (this.#pieces.length >= bytesMax)
+        return peer.pauseBacklog(now + this.#restMs(peer, this.#pieces.length - start));
     }
+  }
+
+  /** The rest after a step of this many bytes. */
+  #restMs(peer: Peer, bytes: number): number {
+    if (!this.#isJoining(peer)) return BACKLOG_REST_MS;
+    const senders = 1 + this.#copies.livePeers().length;
+    return (1_000 * senders * Math.max(bytes, COPY_STEP_BYTES)) / this.#store.options.fillBytesPerSecond;
   }
 
   /** The usual case: adds recent entries that directly follow what the peer has. Returns false if the peer may lack more. */

@@ -6,6 +6,7 @@ import { KILOBYTE, publishAll, SHORT_TEXT } from '../history.js';
 const MEGABYTES = { unit: 'message', sizeName: 'MB of history', usualSize: 20 };
 /** Long enough for 500 messages of the steady load, so that their p99 is not just the worst of them. */
 const BASELINE_MS = 10_000;
+const SLOW_FILL_RATE = '3MiB';
 const CHANNELS = { unit: 'channel', sizeName: 'channels', nodes: 3 };
 
 /** Resolves with the number of messages. */
@@ -52,6 +53,13 @@ export const joining: ScaleCase = {
     ];
     return { ...measurement, figures };
   },
+};
+
+export const slowJoining: ScaleCase = {
+  ...joining,
+  name: 'slow-joining',
+  title: `The same with --fill-rate ${SLOW_FILL_RATE}`,
+  options: () => ['--fill-rate', SLOW_FILL_RATE],
 };
 
 /** The processor time of the fourth node does not count, because it has ended by then. */
