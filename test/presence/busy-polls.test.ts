@@ -43,9 +43,9 @@ for (const { user, comes, goes } of [
   { user: 'ann', comes: ['connect', 'join', 'occupied'], goes: ['disconnect', 'leave', 'vacated'] },
   { user: '', comes: ['occupied'], goes: ['vacated'] },
 ]) {
-  test(`${user === '' ? 'an anonymous reader' : 'a user'} whose every poll finds a message stays present`, (t) => {
+  test(`${user === '' ? 'an anonymous reader' : 'a user'} whose every poll finds a message stays present, whatever the connect rate`, (t) => {
     const cluster = new TestCluster();
-    cluster.startAll(3);
+    cluster.startAll(3, { sessionsPerSecond: 0.1 });
     const events: string[] = [];
     for (const { core } of cluster.nodes) core.observePresence(({ type }) => void events.push(type), cluster.now);
     cluster.run(2 * PRESENCE_TIMES.goneMs);

@@ -182,6 +182,7 @@ export class LongPoll<M> implements SessionSink {
         firstConnectedAt,
         info,
         relay: true,
+        isAnswered: this.#isFinished,
         // a session that must be relayed never moves, but this makes it get `next`
         movable: this.#request.directUrlOf !== undefined,
         directUrlOf: this.#request.directUrlOf,

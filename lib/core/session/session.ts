@@ -100,6 +100,7 @@ export class Session {
   /** The application's `info` about the user, as JSON, or ''. */
   readonly info: string;
   readonly isHidden: boolean;
+  readonly isAnswered: boolean;
   grants: Grants;
   state: SessionState = 'waiting';
   /** How often the client did not follow a `move` to `ignoredHomeNode`. After a few times it is served here. */
@@ -134,6 +135,7 @@ export class Session {
     this.firstConnectedAt = request.firstConnectedAt;
     this.info = request.info ?? '';
     this.isHidden = request.hidden ?? false;
+    this.isAnswered = request.isAnswered ?? false;
     this.#ownAfter = request.after ?? 'now';
     parseAfter(this.#ownAfter);
   }

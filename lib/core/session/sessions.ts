@@ -75,7 +75,7 @@ export class Sessions implements SessionHost {
     // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
     const isPlacedNow = request.user !== '' || (this.ports.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session, '', false)) return session;
-    if (this.#waiting.size === 0 && this.#admission.take(now)) {
+    if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) {
       this.#admit(session, now);
     } else {
       this.#waiting.add(session, request.user, request.address ?? '');
@@ -109,8 +109,8 @@ export class Sessions implements SessionHost {
    * that it reads; '' if that is not known yet. `isAdmitted`: the session is already counted.
    */
   place(session: Session, channel: string, isAdmitted: boolean): boolean {
-    // the app on an embedded node needs no descriptor, and a poll that does not wait ends at once
-    if (session.isHidden) return true;
+    // the app on an embedded node needs no descriptor, and a poll that does not wait, or has its answer, ends at once
+    if (session.isHidden || session.isAnswered) return true;
     const leaves = session.mayRedirect && !this.ports.sharesAddress ? 'freely' : 'never';
     const place = this.ports.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
     if (place === 'here') return true;

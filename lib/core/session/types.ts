@@ -66,6 +66,8 @@ export interface SessionRequest {
   readonly info?: string;
   /** The reader does not appear in presence: it is the app itself on an embedded node, or a poll that does not wait. */
   readonly hidden?: boolean;
+  /** The client has its answer, and the session only keeps it present. It is never queued or refused, because it ends in this turn. */
+  readonly isAnswered?: boolean;
   /** This node must serve the client, whatever the table says. */
   readonly relay: boolean;
   /** The transport has already decided that the client is not redirected. It may still be moved later. */
