@@ -57,7 +57,7 @@ export const HISTORY_OPTIONS = [
     kind: { type: 'bytes', min: MiB, max: 1_024 * MiB },
     default: 16 * MiB,
     group: 'delivery',
-    help: 'the most history a second that all nodes together send to one that joins; set it on all nodes',
+    help: 'history a second that all nodes together send to one that joins, besides recent messages; set it on all nodes',
   }),
   option('data', {
     name: 'data',

@@ -60,6 +60,8 @@ export class Handover {
   #sources: readonly NodeId[] = [];
   /** Null until `prepare` is called. */
   #fetches: Map<NodeId, Fetch> | null = null;
+  /** When `prepare` was first called. */
+  #beganAt = Number.POSITIVE_INFINITY;
   #progressAt = 0;
   readonly #count: (budget: number) => void;
   #unconfirmed = NOT_COUNTED;
@@ -87,6 +89,7 @@ export class Handover {
     this.#slots = slots;
     this.#sources = next.members.filter(({ live }, i) => live && i !== self).map(({ id }) => id);
     this.#fetches = new Map();
+    this.#beganAt = Math.min(this.#beganAt, now);
     this.tick(now);
   }
 
@@ -94,7 +97,7 @@ export class Handover {
     return this.#fetches !== null && this.#sources.every((id) => this.#isDone(this.#fetches!.get(id)));
   }
 
-  /** When entries last arrived that this node was waiting for. */
+  /** When entries last arrived that this node has asked for, or that are older than its first request. */
   get progressAt(): number {
     return this.#progressAt;
   }
@@ -103,6 +106,8 @@ export class Handover {
   tick(now: number): void {
     this.#now = now;
     if (this.#fetches === null) return;
+    // peers send the slots in their own order, so those of the current request may be long in coming
+    if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
     for (const id of this.#sources) {
       const peer = this.#copies.peer(id);
       if (!peer.isUp) continue;

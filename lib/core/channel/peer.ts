@@ -48,8 +48,6 @@ export class Peer implements Replica {
   #dueAt = Number.POSITIVE_INFINITY;
   /** Slots of which the peer lacks older entries, for which no publisher or reader waits. They are sent in steps, the next at `#backlogAt`. */
   readonly #backlog = new Set<SlotState>();
-  /** Those of them that a joining peer has asked for. They go first, because it stops waiting if none of them arrives. */
-  readonly #askedFor = new Set<SlotState>();
   #backlogAt = 0;
   #backlogInFlight = 0;
   /** The shortest time from a push to its confirmation on this link. */
@@ -152,11 +150,6 @@ export class Peer implements Replica {
     this.#backlog.add(slot);
   }
 
-  queueAskedFor(slot: SlotState): void {
-    this.#backlog.add(slot);
-    this.#askedFor.add(slot);
-  }
-
   /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
   get backlogAt(): number {
     if (!this.#isUp || this.#backlog.size === 0) return Number.POSITIVE_INFINITY;
@@ -171,15 +164,13 @@ export class Peer implements Replica {
     return this.#fastestMs === Number.POSITIVE_INFINITY || waitedMs > this.#fastestMs + LATE_REST.overdueMs;
   }
 
-  /** The slots of the backlog, in the order in which to send them. */
-  *backlog(): Iterable<SlotState> {
-    yield* this.#askedFor;
-    yield* this.#backlog;
+  /** The slots of the backlog, the oldest first. */
+  get backlog(): Iterable<SlotState> {
+    return this.#backlog;
   }
 
   onBacklogSent(slot: SlotState): void {
     this.#backlog.delete(slot);
-    this.#askedFor.delete(slot);
   }
 
   pauseBacklog(until: number): void {
@@ -271,7 +262,6 @@ export class Peer implements Replica {
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
     this.#backlog.clear();
-    this.#askedFor.clear();
     this.#backlogInFlight = 0;
     this.#fastestMs = Number.POSITIVE_INFINITY;
   }

@@ -256,8 +256,6 @@ export class Receiver {
         if (all.length < LIMITS.digestItemsMax) all.push(log.held);
       }
       this.#copies.replicateSlot(slot, now);
-      // only at the owner, or all holders would send the same entries
-      if (!peer.isLive && this.#copies.owns(number) && slot.logsToSend(peer).length > 0) peer.queueAskedFor(slot);
     }
     peer.queueMessage({ type: 'inventory', request, slots, held: all });
   }

@@ -101,7 +101,7 @@ export class Sender {
   #addBacklog(peer: Peer, lastEntries: LastEntry[], now: number): void {
     const start = this.#pieces.length;
     let bytesMax = start + COPY_STEP_BYTES;
-    for (const slot of peer.backlog()) {
+    for (const slot of peer.backlog) {
       if (this.#addSlot(peer, slot, bytesMax, lastEntries)) peer.onBacklogSent(slot);
       bytesMax -= SLOT_BYTES;
       if (this.#pieces.length >= bytesMax)

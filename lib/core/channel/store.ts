@@ -69,6 +69,7 @@ export class ChannelStore {
   #count = 0;
   #removed = 0;
   #addedBytes = 0;
+  #oldestReceivedTime = Number.POSITIVE_INFINITY;
   #overLimit = new Set<Channel>();
 
   constructor(options: ChannelsOptions, ports: StorePorts) {
@@ -217,6 +218,7 @@ export class ChannelStore {
   addReceived(log: SlotLog, bytes: Buffer, start: number, entry: EntryReader, now: number): Channel | null {
     const channel = this.#channelOf(this.slot(log.slot.number), entry, now);
     const part = channel.partOf(log);
+    this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
       this.#freeIdsIfCleared(channel, entry.stamp);
@@ -238,8 +240,16 @@ export class ChannelStore {
     // or the next value could get a lower version than this one
     this.slot(entry.slot).raiseStamp(entry.stamp);
     this.#addedBytes += entry.length;
+    this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
     if (this.keys.onOlder(entry, isDeleted, now) && channel.slot.isServed) this.#ports.onGap(channel, now);
+  }
+
+  /** When the oldest of the entries and values that were received since the last call was published; infinity if none was. */
+  takeOldestReceivedTime(): number {
+    const time = this.#oldestReceivedTime;
+    this.#oldestReceivedTime = Number.POSITIVE_INFINITY;
+    return time;
   }
 
   /** The channel's entries up to `s` in this log will not come, because retention removed them on the other nodes. */
