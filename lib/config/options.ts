@@ -93,6 +93,7 @@ export interface NodeOptions {
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
+  /** Bytes of older history a second that a joining node gets from all others together. */
   readonly fillRate: number;
   readonly keys: number;
   /** Queues whose entries become messages. Give every node the same ones. */

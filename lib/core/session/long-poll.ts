@@ -115,6 +115,10 @@ export class LongPoll<M> implements SessionSink {
 
   // missed messages
 
+  get #hasMissed(): boolean {
+    return this.messages.length > 0 || this.gaps.length > 0;
+  }
+
   #catchUp(index: number): void {
     const { positions, after, starts } = this.#request;
     const channel = positions.channels[index];
@@ -144,9 +148,8 @@ export class LongPoll<M> implements SessionSink {
   #onCaughtUp(): void {
     const { waitMs, presence, directUrlOf } = this.#request;
     if (waitMs === 0) return this.finish(null);
-    const isDue = this.messages.length > 0 || this.gaps.length > 0;
     // members and the addresses of other nodes only come through a session
-    if (isDue && !presence?.size && directUrlOf === undefined) this.finish(null);
+    if (this.#hasMissed && !presence?.size && directUrlOf === undefined) this.finish(null);
     // a finished poll opens one too, until `release`, or a reader whose every poll finds messages would seem to have left
     this.#open();
   }
@@ -171,7 +174,7 @@ export class LongPoll<M> implements SessionSink {
     const { core, now } = this.#ports;
     const startOf = (channel: string): After =>
       this.#isFinished ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
-    this.#isDue = this.messages.length > 0 || this.gaps.length > 0;
+    this.#isDue = this.#hasMissed;
     if (!this.#isFinished) this.#ports.setTimer(waitMs);
     this.#session = core.openSession(
       this,
