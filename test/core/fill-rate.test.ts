@@ -36,3 +36,20 @@ test('a node waits for all of its history, even if that takes much longer than i
   for (const messageBytes of [2_000, 20_000])
     t.is(join(2, messageBytes, (10 * LIFECYCLE_TIMES.prepareMs) / 1_000).missing, 0);
 });
+
+test('it also waits for the values of keys whose messages have left the history', (t) => {
+  const cluster = new TestCluster();
+  const keys = 1_000;
+  const history = { messages: 1, bytes: BYTES, ageMs: 3_600_000 };
+  const seconds = (10 * LIFECYCLE_TIMES.prepareMs) / 1_000;
+  const options = { slots: 4_096, channels: { copies: 3, history, fillBytesPerSecond: BYTES / seconds } };
+  cluster.startAll(2, options);
+  for (let i = 0; i < keys; i++) {
+    cluster.publish(cluster.nodes[0]!, 'room', '.'.repeat(BYTES / keys), undefined, undefined, { key: `key${i}` });
+    if (i % 100 === 0) cluster.run(10);
+  }
+  cluster.run(2_000);
+  const { core } = cluster.start({ ...options, seeds: [0] });
+  cluster.runUntil(() => core.placement.listsAsLive(core.id), 10_000 * seconds);
+  t.is(core.channels.store.keys.count, keys);
+});
