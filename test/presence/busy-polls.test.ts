@@ -34,7 +34,7 @@ function poll(cluster: TestCluster, node: TestNode, user: string, positions: Str
   );
   longPoll.start();
   for (let ms = 0; outcomes.length === 0 && ms < GAP_MS; ms++) cluster.run(1);
-  longPoll.release();
+  longPoll.release(true);
   if (outcomes[0] !== null) throw new Error(`the poll has failed: ${JSON.stringify(outcomes)}`);
   return longPoll.messages.length;
 }

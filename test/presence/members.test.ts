@@ -153,6 +153,27 @@ test('anonymous readers are counted, and one that polls repeatedly counts once',
   t.is(anonymousCount(), 3);
 });
 
+test('anonymous readers that move to another node count once, and keep the channel occupied on their way', (t) => {
+  const cluster = startCluster(2);
+  const [leaver, other] = cluster.nodes as [TestNode, TestNode];
+  const watcher = enter(cluster, other, 'watcher', {});
+  const readers = Array.from({ length: 20 }, () => cluster.connect(leaver, '', { relay: true }));
+  for (const { session } of readers) session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  cluster.run(500);
+  watcher.sink.sent.length = 0;
+  for (const reader of readers) {
+    reader.session.state = 'moving';
+    leave(cluster, reader);
+  }
+  cluster.run(500);
+  for (const _ of readers) enter(cluster, other, '');
+  cluster.run(3_000);
+  t.deepEqual(
+    watcher.sink.sent.flatMap((m) => ('anonymous' in m ? [m.anonymous] : [])),
+    [1, 21, 20],
+  );
+});
+
 test('if the node with the newest state of a user dies, the state from the other connection soon applies again', (t) => {
   const cluster = startCluster(3);
   const [owner, victim] = ownerAndOther(cluster);

@@ -32,6 +32,21 @@ test('a node that joins refuses the question until it knows the cluster', (t) =>
   t.is(ask(cluster, joiner), 'alice');
 });
 
+for (const [isAnswered, users] of [
+  [true, 'alice,bob'],
+  [false, 'alice'],
+] as const) {
+  test(`after a long-poll that was ${isAnswered ? 'answered' : 'aborted'}, every node says that ${users} are there`, (t) => {
+    const cluster = startCluster();
+    const { session } = cluster.connect(cluster.nodes[1]!, 'bob', { relay: true });
+    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+    session.onClosed(cluster.now, isAnswered);
+    for (const node of cluster.nodes) t.is(ask(cluster, node), users);
+    cluster.run(PRESENCE_TIMES.goneMs);
+    for (const node of cluster.nodes) t.is(ask(cluster, node), 'alice');
+  });
+}
+
 test('a question that is lost with a link is asked again', (t) => {
   const cluster = startCluster();
   const [first, second] = cluster.nodes as [TestNode, TestNode];

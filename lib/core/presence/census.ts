@@ -1,6 +1,7 @@
 /** Lists and counts the readers of a channel, in steps that `Slices` can run. */
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
+import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
 import { toPresentMember } from './roster-view.js';
 import type { ClientReader, NodeReaders, PresenceResult } from './types.js';
@@ -14,15 +15,21 @@ export function isVisibleClient(reader: object): reader is ClientReader {
   return 'session' in reader && !(reader as ClientReader).session.isHidden;
 }
 
+/** What a node knows of the readers of a channel at one moment. */
+export interface ReadersNow {
+  readonly connected: readonly object[];
+  readonly betweenPolls: readonly EndedReader[];
+}
+
 /** The first `listed` users are described, those up to `named` are named, and the rest are counted. */
 export function* describeReaders(
-  readers: readonly object[],
+  { connected, betweenPolls }: ReadersNow,
   states: ReaderStates,
   { listed, named } = NO_LIMITS,
 ): Generator<number, NodeReaders> {
   const byUser = new Map<string, ClientReader[]>();
   let anonymous = 0;
-  for (const reader of readers) {
+  for (const reader of connected) {
     yield NAME_COST;
     if (!isVisibleClient(reader)) continue;
     const { user } = reader.session;
@@ -33,9 +40,11 @@ export function* describeReaders(
   }
   const users: PresentUser[] = [];
   const others: string[] = [];
+  const polling = new Map(betweenPolls.map(({ member }) => [member.user, member]));
+  for (const user of polling.keys()) if (!byUser.has(user)) byUser.set(user, []);
   for (const [user, ofUser] of byUser) {
     yield NAME_COST;
-    if (users.length < listed) users.push(states.describe(user, ofUser));
+    if (users.length < listed) users.push(ofUser.length > 0 ? states.describe(user, ofUser) : polling.get(user)!);
     else if (users.length + others.length < named) others.push(user);
   }
   return { users, others, unnamed: byUser.size - users.length - others.length, anonymous };

@@ -1,6 +1,6 @@
 /**
- * Readers whose connection has just ended, in channels for which no owner has asked for reports. A long-poll may be over before
- * the owner's `track` arrives, and its user must be reported all the same.
+ * Readers whose connection has just ended. A long-poll may be over before the owner's `track` or a question arrives, and its user
+ * must be reported all the same.
  */
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
@@ -39,12 +39,17 @@ export class EndedReaders {
     if (this.#channels.get(channel)?.delete(user)) this.#userCount--;
   }
 
-  /** Removes the channel, and returns those of its readers that may still come back. */
+  /** The readers of the channel that may still come back. */
+  of(channel: string, now: number): EndedReader[] {
+    return [...(this.#channels.get(channel)?.values() ?? [])].filter(({ goneAt }) => now < goneAt);
+  }
+
+  /** The same, and removes the channel. */
   take(channel: string, now: number): EndedReader[] {
-    const ended = [...(this.#channels.get(channel)?.values() ?? [])];
+    const ended = this.of(channel, now);
+    this.#userCount -= this.#channels.get(channel)?.size ?? 0;
     this.#channels.delete(channel);
-    this.#userCount -= ended.length;
-    return ended.filter(({ goneAt }) => now < goneAt);
+    return ended;
   }
 
   expire(now: number): Iterable<number, void> {

@@ -7,7 +7,7 @@ import { isVisibleClient } from './census.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader } from './types.js';
+import type { ClientReader, Ending } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
 
@@ -40,6 +40,8 @@ export class LocalReaders {
   #connectedAnonymous = 0;
   /** The same times for anonymous readers without a connection. A new anonymous reader is taken for the first of them. */
   readonly #leavingAnonymous = new Deque<number>();
+  /** A reader that has moved is counted by its new node. Until this time it keeps the channel occupied, if no other does. */
+  #movedUntil: number | null = null;
   /** No reader without a connection counts as gone before this time. */
   #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
@@ -62,7 +64,7 @@ export class LocalReaders {
 
   /** Number of anonymous readers, including those that may still come back. */
   get #anonymousCount(): number {
-    return this.#connectedAnonymous + this.#leavingAnonymous.length;
+    return Math.max(this.#connectedAnonymous + this.#leavingAnonymous.length, this.#movedUntil === null ? 0 : 1);
   }
 
   add(reader: ClientReader): void {
@@ -92,7 +94,7 @@ export class LocalReaders {
   }
 
   /** The connection has ended, but the reader may come back with another one. */
-  onDisconnect(reader: ClientReader, now: number): void {
+  onDisconnect(reader: ClientReader, now: number, ending: Ending): void {
     const { user } = reader.session;
     const goneAt = now + PRESENCE_TIMES.goneMs;
     if (user !== '') {
@@ -100,7 +102,8 @@ export class LocalReaders {
       return;
     }
     this.#connectedAnonymous--;
-    this.#leavingAnonymous.push(goneAt);
+    if (ending === 'moved') this.#movedUntil = goneAt;
+    else this.#leavingAnonymous.push(goneAt);
   }
 
   /** The connection ended before the owner asked for reports. Call it before any reader is counted or added. */
@@ -137,7 +140,7 @@ export class LocalReaders {
 
   /** Whether `report` must be called again later. */
   get isPending(): boolean {
-    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0;
+    return this.#leaving.size > 0 || this.#leavingAnonymous.length > 0 || this.#movedUntil !== null;
   }
 
   /** Sends the changes since the last report, or the next part of a complete one. Returns how many users it has handled. */
@@ -225,6 +228,7 @@ export class LocalReaders {
       this.#delete(user);
     }
     while (this.#leavingAnonymous.length > 0 && this.#leavingAnonymous.peek()! <= now) this.#leavingAnonymous.shift();
+    if (this.#movedUntil !== null && now >= this.#movedUntil) this.#movedUntil = null;
   }
 
   #delete(user: string): void {

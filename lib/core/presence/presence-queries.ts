@@ -10,7 +10,8 @@ import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
 import type { Work } from '../slices.js';
-import { combineReaders, describeReaders } from './census.js';
+import { combineReaders, describeReaders, type ReadersNow } from './census.js';
+import type { EndedReaders } from './ended-readers.js';
 import type { PresencePorts } from './ports.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
@@ -25,7 +26,7 @@ const READERS_AT_ONCE = 1_000;
 interface Query {
   readonly channel: string;
   readonly waitingFor: Set<NodeId>;
-  readonly ownReaders: readonly object[];
+  readonly ownReaders: ReadersNow;
   readonly fromPeers: NodeReaders[];
   readonly askers: readonly Asker[];
   /** Those who asked after the query had begun. It may lack a change that they know of, so they get the next one. */
@@ -36,6 +37,7 @@ interface Query {
 export class PresenceQueries {
   readonly #ports: PresencePorts;
   readonly #states: ReaderStates;
+  readonly #betweenPolls: EndedReaders;
   /** Queries that wait for peers, by the number of their request. */
   readonly #queries = new Map<number, Query>();
   /** These, and those whose result is being computed. */
@@ -45,9 +47,10 @@ export class PresenceQueries {
   /** When to ask the nodes again that have not answered, because links lose frames. */
   #retryAt = 0;
 
-  constructor(ports: PresencePorts, states: ReaderStates) {
+  constructor(ports: PresencePorts, states: ReaderStates, betweenPolls: EndedReaders) {
     this.#ports = ports;
     this.#states = states;
+    this.#betweenPolls = betweenPolls;
   }
 
   ask(channel: string, answer: Asker, now: number): void {
@@ -68,7 +71,7 @@ export class PresenceQueries {
     const query: Query = {
       channel,
       waitingFor: new Set(peers),
-      ownReaders: this.#ports.readersOf(channel),
+      ownReaders: this.#readersNow(channel, now),
       fromPeers: [],
       askers,
       lateAskers: [],
@@ -82,12 +85,16 @@ export class PresenceQueries {
     for (const peer of peers) this.#ports.send(peer, { type: 'readers-ask', req, channel });
   }
 
-  onAsk(from: NodeId, req: number, channel: string): void {
-    const readers = this.#ports.readersOf(channel);
-    this.#run(this.#answerPeer(from, req, readers), readers.length);
+  #readersNow(channel: string, now: number): ReadersNow {
+    return { connected: this.#ports.readersOf(channel), betweenPolls: this.#betweenPolls.of(channel, now) };
   }
 
-  *#answerPeer(to: NodeId, req: number, readers: readonly object[]): Work {
+  onAsk(from: NodeId, req: number, channel: string, now: number): void {
+    const readers = this.#readersNow(channel, now);
+    this.#run(this.#answerPeer(from, req, readers), readers.connected.length);
+  }
+
+  *#answerPeer(to: NodeId, req: number, readers: ReadersNow): Work {
     const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
     this.#ports.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
   }
@@ -140,7 +147,7 @@ export class PresenceQueries {
   #finish(req: number, query: Query, now: number): void {
     this.#queries.delete(req);
     const size = query.fromPeers.reduce((sum, { users, others }) => sum + users.length + others.length, 0);
-    this.#run(this.#answerAskers(query, now), size + query.ownReaders.length);
+    this.#run(this.#answerAskers(query, now), size + query.ownReaders.connected.length);
   }
 
   *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query, startedAt: number): Work {

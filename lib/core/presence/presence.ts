@@ -21,7 +21,7 @@ import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, USER_COST } from './times.js';
-import type { ClientReader, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+import type { ClientReader, Ending, PresenceEvent, PresenceResult, Snapshot } from './types.js';
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -31,7 +31,9 @@ export class ChannelPresence {
   readonly #queries: PresenceQueries;
   #observer: PresenceObserver | null = null;
   readonly #localReaders = new Map<string, LocalReaders>();
+  /** In channels for which no owner has asked for reports. */
   readonly #endedReaders = new EndedReaders();
+  readonly #betweenPolls = new EndedReaders();
   /** Channels whose readers have changed since the last report. */
   readonly #toReport = new Set<LocalReaders>();
   /** Channels whose report has further parts. */
@@ -62,7 +64,7 @@ export class ChannelPresence {
     this.#ports = { ...ports, send };
     this.#states = new ReaderStates(() => ports.wallNow());
     this.#rosters = new Rosters(this.#ports, (now) => this.#backlog.handledUpTo(now));
-    this.#queries = new PresenceQueries(this.#ports, this.#states);
+    this.#queries = new PresenceQueries(this.#ports, this.#states, this.#betweenPolls);
     this.#views = new RosterViews(this.#ports, this.#queries);
     this.#backlog = new PresenceBacklog(ports.slices, () => this.#handleToSelf(this.#now()));
     this.#report = ports.slices.job(() => this.#reportAll());
@@ -116,6 +118,7 @@ export class ChannelPresence {
   attach(reader: ClientReader, now: number): void {
     if (reader.session.isHidden) return;
     this.#observeIfServed(reader.channel, true, now);
+    this.#betweenPolls.delete(reader.channel, reader.session.user);
     const local = this.#localReaders.get(reader.channel);
     if (local === undefined) return this.#endedReaders.delete(reader.channel, reader.session.user);
     local.add(reader);
@@ -128,11 +131,14 @@ export class ChannelPresence {
   }
 
   /** The client's connection has ended, and another may replace it. */
-  onDisconnect(reader: ClientReader, now: number): void {
+  onDisconnect(reader: ClientReader, now: number, ending: Ending = 'closed'): void {
     const { channel, session } = reader;
-    if (!session.isHidden && !this.#localReaders.has(channel))
-      this.#endedReaders.add(channel, this.#states.describe(session.user, [reader]), now);
-    this.#detach(reader, (local) => local.onDisconnect(reader, now));
+    if (!session.isHidden) {
+      const member = this.#states.describe(session.user, [reader]);
+      if (!this.#localReaders.has(channel)) this.#endedReaders.add(channel, member, now);
+      if (ending === 'answered' && session.user !== '') this.#betweenPolls.add(channel, member, now);
+    }
+    this.#detach(reader, (local) => local.onDisconnect(reader, now, ending));
   }
 
   #detach(reader: ClientReader, removeFrom: (local: LocalReaders) => void): void {
@@ -282,7 +288,8 @@ export class ChannelPresence {
 
   nextWakeAt(): number {
     const hasWork = this.#toReport.size > 0 || this.#rosters.isPending || this.#views.isPending;
-    const channels = this.#localReaders.size + this.#endedReaders.size + this.#rosters.size + this.#views.size;
+    const ended = this.#endedReaders.size + this.#betweenPolls.size;
+    const channels = this.#localReaders.size + ended + this.#rosters.size + this.#views.size;
     const isUsed = this.#observer !== null || channels > 0;
     const at = hasWork ? this.#nextBatchAt : isUsed ? this.#renewAt : Number.POSITIVE_INFINITY;
     return Math.min(at, this.#queries.nextWakeAt(), this.#observer?.nextWakeAt() ?? at);
@@ -358,6 +365,7 @@ export class ChannelPresence {
       this.#unfinished.delete(local);
     }
     yield* this.#endedReaders.expire(now);
+    yield* this.#betweenPolls.expire(now);
   }
 
   #handle(from: NodeId, m: PresenceMessage, now: number): void {
@@ -381,7 +389,7 @@ export class ChannelPresence {
       case 'told':
         return this.#observer?.onTold(m, now);
       case 'readers-ask':
-        return this.#queries.onAsk(from, m.req, m.channel);
+        return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#queries.onAnswer(from, m, now);
       default:

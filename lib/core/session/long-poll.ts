@@ -310,8 +310,9 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.onFinished(error);
   }
 
-  release(): void {
-    this.#session?.onClosed(this.#ports.now());
+  /** `isAnswered`: the client is still there, and gets no error. */
+  release(isAnswered: boolean): void {
+    this.#session?.onClosed(this.#ports.now(), isAnswered);
     this.#ports.requestFlush();
   }
 

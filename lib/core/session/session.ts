@@ -178,11 +178,13 @@ export class Session {
     if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
   }
 
-  onClosed(now: number): void {
+  /** `isAnswered`: the session was that of a long-poll, whose client gets its answer. */
+  onClosed(now: number, isAnswered = false): void {
     if (this.state === 'closed') return;
+    const ending = isAnswered ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
     this.state = 'closed';
     for (const reader of this.readers()) {
-      this.#ports.presence.onDisconnect(reader, now);
+      this.#ports.presence.onDisconnect(reader, now, ending);
       this.#ports.feeds.detach(reader);
     }
     this.#readers = null;

@@ -63,7 +63,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           // later, because `release` calls the core, which may still be running
           const answer = (): void => {
             stats.polls--;
-            longPoll.release();
+            longPoll.release(error === null && !disconnected.aborted);
             if (error) reject(new HalodError(error.code, error.message));
             else resolve(longPoll.answer());
           };

@@ -138,7 +138,7 @@ export class HttpCalls {
         onFinished: (error) => {
           this.#openPolls.delete(key);
           this.#answers.push(() => {
-            poll.release();
+            poll.release(error === null);
             send(error === null ? { polled: poll.answer() } : { error });
           });
         },
