@@ -33,8 +33,10 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
     return EXIT.done;
   }
   const nodeBefore = findNode(clusterBefore, id);
-  if (!options.json)
-    note(`${url} is draining: it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`);
+  const plan = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state))
+    ? `it hands over ${countOf(nodeBefore?.slots ?? 0, 'slot')} and moves its clients`
+    : 'no other node serves, so it disconnects its clients, and only --data keeps its history';
+  if (!options.json) note(`${url} is draining: ${plan}`);
   // the node owns all its slots until it has left, so only its clients show the progress
   let reportedClients = 0;
   for (;;) {

@@ -177,7 +177,7 @@ withCommonOptions(program.command('plan'))
     process.exitCode = await runPlan(options);
   });
 
-withCommonOptions(program.command('drain'))
+withCommonOptions(program.command('drain'), 'the node that is to leave')
   .description('ask a node to hand over its slots, move its clients and exit')
   .option('--no-wait', 'do not wait until the node is gone')
   .action(async (options: CommonOptions & { wait: boolean }) => {
@@ -277,9 +277,9 @@ program
     found.help();
   });
 
-function withCommonOptions(command: Command): Command {
+function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster'): Command {
   return command
-    .addOption(new Option('--node <URL>', 'any node of the cluster').env('HALOD_NODE').default('http://127.0.0.1:7400'))
+    .addOption(new Option('--node <URL>', nodeHelp).env('HALOD_NODE').default('http://127.0.0.1:7400'))
     .addOption(new Option('--api-key <K>', "the nodes' --api-key, if they have one").env('HALOD_API_KEY'))
     .addOption(new Option('--api-key-file <FILE>', 'a file that contains it').env('HALOD_API_KEY_FILE'))
     .addOption(

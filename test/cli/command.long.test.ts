@@ -140,7 +140,9 @@ test('commands accept a token or an API key, and use the first secret of a file 
   t.is((await run(['status', '--node', node.url, '--token', token])).code, 0);
   for (const environment of [{ HALOD_TOKEN: token }, { HALOD_API_KEY_FILE: file }])
     t.is((await run(['publish', 'room', '1', '--node', node.url], { environment })).code, 0);
-  t.is((await run(['drain', '--node', node.url, '--api-key-file', file])).code, 0);
+  const drained = await run(['drain', '--node', node.url, '--api-key-file', file]);
+  t.is(drained.code, 0);
+  t.regex(drained.stderr, /no other node serves.*only --data keeps its history/);
 });
 
 test('disconnect, kick and revoke say on how many nodes they took effect', async (t) => {
