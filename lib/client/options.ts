@@ -151,7 +151,8 @@ function checkUrl(text: string): string {
 
 /** @throws HalodError `bad-request` */
 export function checkTransports(names: readonly TransportName[]): readonly TransportName[] {
-  if (names.length === 0 || !names.every((name) => WEB.transports.includes(name))) {
+  // spread, so that a single name instead of a list gets this error too
+  if (names.length === 0 || ![...names].every((name) => WEB.transports.includes(name))) {
     throw new HalodError('bad-request', `transports must be some of ${WEB.transports.join(', ')}`);
   }
   return names;

@@ -347,6 +347,7 @@ test.serial('invalid arguments are refused before anything is sent', async (t) =
   t.throws(() => connect([]), { code: 'bad-request' });
   t.throws(() => connect('ftp://x'), { code: 'bad-request' });
   t.throws(() => connect('http://x', { transports: ['carrier-pigeon' as 'sse'] }), { code: 'bad-request' });
+  t.throws(() => connect('http://x', { transports: 'sse' as never }), { code: 'bad-request' });
 });
 
 test.serial('bytes arrive as bytes', async (t) => {
