@@ -415,7 +415,7 @@ export class Core {
   #onPlanChange(now: number): void {
     this.#planChanged = false;
     this.channels.setNextTable(this.placement.nextTable, now);
-    this.#parts.sessionMoves.onTable();
+    this.#parts.sessionMoves.rescan();
     this.sessions.onTable(now);
   }
 
@@ -443,7 +443,7 @@ export class Core {
     this.#tableChanged = true;
     this.#parts.feeds.onTable(now);
     this.#parts.publishRouter.onTable(now);
-    this.#parts.sessionMoves.onTable();
+    this.#parts.sessionMoves.rescan();
     this.sessions.onTable(now);
   }
 

@@ -177,6 +177,7 @@ export class Parts {
       load: (now) => this.#loadMessage(now),
       sendFrame: (peer, url, bytes) => this.#ports.sendFrame(peer, url, bytes),
       requestFlush: () => this.#core.requestFlush(),
+      onReachableAgain: () => this.sessionMoves.rescan(),
     });
   }
 
@@ -227,6 +228,7 @@ export class Parts {
         if (to === 'forgotten') this.network.forget(id);
         else this.network.onMemberRelease(id, record.version);
         if (from === undefined) this.network.onNewMember(id);
+        if (from === 'suspect' && to === 'alive') this.sessionMoves.rescan();
       },
     });
   }

@@ -24,6 +24,8 @@ export interface PeerNetworkPorts {
   urlOf(peer: NodeId): string | undefined;
   /** Whether the peer is a member that has not left. One that has failed may come back. */
   mayReturn(peer: NodeId): boolean;
+  /** A peer whose link had broken is back. */
+  onReachableAgain(): void;
   /** Digest of this node's view of the members. */
   viewDigest(): string;
   iteration(): string;
@@ -71,7 +73,7 @@ export class PeerNetwork {
     if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
-    this.#unreachable.delete(peer);
+    this.onFrame(peer);
     this.#greet(peer, now);
   }
 
@@ -97,7 +99,7 @@ export class PeerNetwork {
   }
 
   onFrame(peer: NodeId): void {
-    this.#unreachable.delete(peer);
+    if (this.#unreachable.delete(peer)) this.#ports.onReachableAgain();
   }
 
   onLoad(peer: NodeId, connections: number): void {

@@ -7,6 +7,7 @@ const [A, B] = ['a' as NodeId, 'b' as NodeId];
 
 function networkOf(mayReturn: (peer: NodeId) => boolean): PeerNetwork {
   return new PeerNetwork(new ClusterClock(() => 0), {
+    onReachableAgain: () => {},
     urlOf: (peer) => `http://${peer}`,
     mayReturn,
     viewDigest: () => '',

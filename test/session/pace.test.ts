@@ -1,7 +1,7 @@
 /** How fast a node accepts new clients and those that move to it, and where clients go if their node dies. */
 import test from 'ava';
 import { MOVE_TIMES } from '../../lib/core/session/session-moves.js';
-import { TestCluster } from '../core/cluster.js';
+import { TestCluster, type TestNode } from '../core/cluster.js';
 
 const SESSIONS_PER_SECOND = 100;
 
@@ -58,6 +58,30 @@ test('after a join only the sessions whose home is the new node are moved, at th
   t.deepEqual(moved(), ofNewNode);
   t.true(moved().every((s) => s.sink.ofType('move')[0]!.url === newNode.url));
 });
+
+const FAULTS = {
+  suspected: (cluster: TestCluster) => Object.assign(cluster, { delayMs: 800 }),
+  unreachable: (cluster: TestCluster) => cluster.cut(cluster.nodes[0]!, cluster.nodes[1]!),
+};
+
+for (const [name, begin] of Object.entries(FAULTS)) {
+  test(`clients that could not go to their home while it was ${name} move there once it is back`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(3);
+    cluster.run(2_000);
+    const [here, home] = cluster.nodes as [TestNode, TestNode];
+    const user = Array.from({ length: 50 }, (_, i) => `u${i}`).find((one) => home.core.homeOf(`@${one}`).self)!;
+    const { table } = here.core.placement;
+    begin(cluster);
+    cluster.runUntil(() => here.core.homeOf(`@${user}`).self, 5_000);
+    const { sink } = cluster.connect(here, user);
+    cluster.heal();
+    Object.assign(cluster, { delayMs: 1 });
+    cluster.run(5_000);
+    t.is(here.core.placement.table, table);
+    t.like(sink.ofType('move'), [{ url: home.url }]);
+  });
+}
 
 test('a node that is too busy grants few moves, and its whole rate again once it has time', (t) => {
   const cluster = new TestCluster();

@@ -88,7 +88,8 @@ export class SessionMoves {
     return !this.#needsScan && !this.#isScanning && this.#queued.size + this.#moving.length === 0;
   }
 
-  onTable(): void {
+  /** Call it when homes may have changed: with the table, or when a node is back to which no client could be sent. */
+  rescan(): void {
     this.#needsScan = true;
   }
 
