@@ -15,6 +15,8 @@ export type Work = Iterator<number, void>;
 export const COST_PER_TURN = 2_000;
 /** With a clock, a slice also ends after this time. */
 export const SLICE_MS = 1;
+/** A slice is at most this many times as long while work has fallen behind. */
+export const STRETCH_MAX = 8;
 /**
  * Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. It is also
  * the usual budget for work that starts at once.
@@ -37,6 +39,8 @@ export class Slices {
   readonly #realNow: () => number;
   #now = 0;
   #isStopped = false;
+  /** The next slice is this many times as long as usual. */
+  #stretch = 1;
 
   constructor(requestFlush: () => void, realNow = (): number => 0) {
     this.#requestFlush = requestFlush;
@@ -91,9 +95,16 @@ export class Slices {
     };
   }
 
+  /** For work that has fallen behind: makes the next slice this many times as long, up to `STRETCH_MAX`. */
+  stretchNext(factor: number): void {
+    this.#stretch = Math.max(this.#stretch, Math.min(factor, STRETCH_MAX));
+  }
+
   /** Runs one slice. Call it once per turn, after the messages of that turn have been sent. */
   run(now: number): void {
     this.#now = now;
+    const stretch = this.#stretch;
+    this.#stretch = 1;
     if (!this.hasWork) return;
     const hasRested = now >= this.#restEndsAt && this.#backgroundQueue.length > 0;
     const share = hasRested && this.#queue.length > 0 ? 1 / 2 : 1;
@@ -101,7 +112,7 @@ export class Slices {
       const tookMs = this.#runSlice(this.#backgroundQueue, share);
       this.#restEndsAt = now + tookMs + Math.min(tookMs * REST.factor, REST.msMax);
     }
-    if (this.#queue.length > 0) this.#runSlice(this.#queue, share);
+    if (this.#queue.length > 0) this.#runSlice(this.#queue, share * stretch);
     if (this.#queue.length > 0 || this.nextWakeAt() <= now) this.#requestFlush();
   }
 

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { COST_PER_TURN, SLICE_MS, Slices, type Work } from '../../lib/core/slices.js';
+import { COST_PER_TURN, SLICE_MS, Slices, STRETCH_MAX, type Work } from '../../lib/core/slices.js';
 
 function* steps(count: number, cost: number, onStep: () => void): Generator<number, void> {
   for (let i = 0; i < count; i++) {
@@ -18,6 +18,19 @@ test('a turn does the same amount of work, however much is waiting', (t) => {
     while (slices.hasWork) slices.run(0);
     t.is(done, 3 * count);
   }
+});
+
+test('work that has fallen behind stretches one slice, up to a limit', (t) => {
+  const slices = new Slices(() => undefined);
+  let done = 0;
+  slices.add(steps(10_000, 10, () => done++));
+  const factors = [3, 1, 1_000].map((factor) => {
+    done = 0;
+    slices.stretchNext(factor);
+    slices.run(0);
+    return (10 * done) / COST_PER_TURN;
+  });
+  t.deepEqual(factors, [3, 1, STRETCH_MAX]);
 });
 
 test('with a clock, a slice ends when its time is over, but always makes a step', (t) => {

@@ -7,13 +7,17 @@ import type { Slices } from '../slices.js';
 
 /** A request that waited much longer would not renew its lease in time (`leaseMs` in times.ts). */
 const WAIT_MAX_MS = 5_000;
+/** Slices grow by their usual length each time that the oldest work has waited this much longer. */
+const STRETCH_AFTER_MS = 250;
 
 export class PresenceBacklog {
   readonly #queue = new Deque<{ readonly steps: Iterable<number, void>; readonly since: number }>();
+  readonly #slices: Pick<Slices, 'now' | 'stretchNext'>;
   readonly #afterStep: () => void;
   readonly #run: (budget: number) => void;
 
-  constructor(slices: Pick<Slices, 'job'>, afterStep: () => void) {
+  constructor(slices: Pick<Slices, 'job' | 'now' | 'stretchNext'>, afterStep: () => void) {
+    this.#slices = slices;
     this.#afterStep = afterStep;
     this.#run = slices.job(() => this.#runAll());
   }
@@ -49,8 +53,10 @@ export class PresenceBacklog {
 
   *#runAll(): Generator<number, void> {
     for (; !this.isEmpty; this.#queue.shift()) {
-      for (const cost of this.#queue.peek()!.steps) {
+      const { steps, since } = this.#queue.peek()!;
+      for (const cost of steps) {
         this.#afterStep();
+        this.#slices.stretchNext(1 + Math.floor((this.#slices.now - since) / STRETCH_AFTER_MS));
         yield cost;
       }
       this.#afterStep();
