@@ -276,6 +276,8 @@ export class Parts {
       serves: (slot) => this.channels.serves(slot),
       hurry: (slot, now) => this.channels.hurry(slot, now),
       onFeedMovedHere: (channel, now) => this.presence.onFeedMovedHere(channel, now),
+      // an owner of an earlier release does not wait for late streams
+      isTracked: (channel) => this.presence.isTracked(channel) || this.network.hasOldPeer,
       holdsCopy: (slot) => this.placement.table.holdersOf(slot).includes(this.#options.membership.id),
       hasNews: (channel, after) => this.localReads.hasNews(channel, after),
       isReadable: (channel) => this.channels.isReadable(channel),
@@ -293,7 +295,7 @@ export class Parts {
         this.channels.owns(slot) || this.placement.nextTable?.ownerOf(slot) === feedPorts.self,
       handle: (from, interest, now) => {
         this.peerReaders.onInterest(from, interest, now);
-        this.presence.onInterest(from, interest.channel, now);
+        this.presence.onInterest(from, interest.channel, interest.after !== 'now', now);
       },
     });
   }
@@ -353,6 +355,7 @@ export class Parts {
       successorsOf: (channel) => this.directory.successorsOf(channel),
       nextOwnerOf: (slot) => this.placement.nextTable?.ownerOf(slot),
       nextIteration: () => this.placement.nextTable?.iteration ?? '',
+      hurryFeed: (channel, now) => this.feeds.hurry(channel, now),
       peersReading: (channel) => this.peerReaders.peersOf(channel),
       wallNow: () => this.#ports.wallNow(),
     });

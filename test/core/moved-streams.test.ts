@@ -1,5 +1,6 @@
 /** A node joins while thousands of users read channels of their own, half of which move to it. */
 import test from 'ava';
+import { FEED_TIMES } from '../../lib/core/feed/times.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { decodeFrame } from '../../lib/wire/peer-frame.js';
 import { encodeRouting } from '../../lib/wire/routing.js';
@@ -12,10 +13,11 @@ const [FEED_START] = encodeRouting({ type: 'feed-start', channel: '', streamId: 
 const [FEED_END] = encodeRouting({ type: 'feed-end', channel: '', streamId: 0 });
 
 /** Returns when the first node has adopted the table with the new node. */
-function joinUnderUsers(delayMs = 1) {
+function joinUnderUsers(delayMs = 1, isObserved = false) {
   const cluster = Object.assign(new TestCluster(), { delayMs });
   cluster.startAll(1, { slots: SLOTS, sessionsPerSecond: 1e6 });
   const first = cluster.nodes[0]!;
+  if (isObserved) first.core.observePresence(() => undefined, cluster.now);
   const sinks = Array.from({ length: USERS }, (_, i) => cluster.connect(first, `u${i}`, { relay: true }).sink);
   cluster.run(1_000);
   const counts = { asked: 0, started: 0, refused: 0, unansweredMax: 0 };
@@ -72,3 +74,40 @@ test('over a slow link all streams are requested before the new owner takes read
   cluster.run(PRESENCE_TIMES.settleMs * 0.6);
   t.is(counts.asked, moved.length);
 });
+
+/** Answers then take as long as those of a busy owner. */
+const BUSY_DELAY_MS = 350;
+
+test('a busy owner is asked for streams more slowly, but for all of them within a limit', (t) => {
+  const { cluster, counts, moved } = joinUnderUsers();
+  Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
+  cluster.run(FEED_TIMES.queueMs + 100);
+  t.true(counts.asked < moved.length / 2, `${counts.asked} of ${moved.length}`);
+  cluster.run(FEED_TIMES.queuePauseMs);
+  t.like(counts, { asked: moved.length, refused: 0 });
+});
+
+test('channels whose readers are tracked do not wait for a busy owner', (t) => {
+  const { cluster, counts, moved } = joinUnderUsers(1, true);
+  Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
+  cluster.run(FEED_TIMES.queueMs + 100);
+  t.is(counts.asked, moved.length);
+});
+
+for (const afterMs of [500, 2 * PRESENCE_TIMES.settleMs]) {
+  test(`who begins to watch a channel ${afterMs} ms after its move sees a reader whose stream still waits`, (t) => {
+    const { cluster, counts, moved } = joinUnderUsers();
+    Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
+    cluster.run(afterMs);
+    t.true(counts.asked < moved.length - 200);
+    const user = `u${moved.at(-1)}`;
+    const { session, sink } = cluster.connect(cluster.nodes[1]!, '', { relay: true });
+    session.onMessage({ type: 'subscribe', channel: `@${user}`, presence: {} }, cluster.now);
+    cluster.run(FEED_TIMES.queuePauseMs);
+    t.deepEqual(sink.ofType('members')[0]?.members, [{ user }]);
+    t.deepEqual(
+      sink.ofType('members-changed').flatMap(({ left }) => left),
+      [],
+    );
+  });
+}

@@ -77,6 +77,7 @@ class FeedHarness {
       ownerOf: () => this.owner,
       holdsCopy: () => this.holdsCopy,
       hurry: () => {},
+      isTracked: () => false,
       onFeedMovedHere: () => {},
       hasNews: () => false,
       serves: () => this.owner === ME,

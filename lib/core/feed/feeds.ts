@@ -171,6 +171,12 @@ export class Feeds {
     if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
   }
 
+  /** Someone wants to know who reads the channel, so its feed must not wait in the queue. */
+  hurry(channel: string, now: number): void {
+    const feed = this.#feeds.get(channel);
+    if (feed !== undefined && this.#queue.has(feed)) this.#open(feed, now);
+  }
+
   // changes of the table and of peers
 
   beforeTable(now: number): void {
@@ -323,7 +329,7 @@ export class Feeds {
 
   #openOrQueue(feed: Feed, now: number): void {
     if (!this.#mayQueue(feed)) return this.#open(feed, now);
-    this.#queue.add(feed, now);
+    this.#queue.add(feed, now, !this.#ports.isTracked(feed.channel));
     this.#openDue(0);
   }
 
@@ -343,7 +349,7 @@ export class Feeds {
   *#openInSteps(): Generator<number, void> {
     for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
       this.#open(feed, this.#now);
-      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
+      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed, this.#now);
       yield READER_COST;
     }
   }

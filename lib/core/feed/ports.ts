@@ -20,6 +20,8 @@ export interface FeedPorts {
   hurry(slot: Slot, now: number): void;
   /** This node now serves a channel that had readers here before. */
   onFeedMovedHere(channel: string, now: number): void;
+  /** Whether the owner may need to know who reads the channel here. It only asks nodes that have a stream. */
+  isTracked(channel: string): boolean;
   /** Whether this node gets the entries of the slot even without a stream. */
   holdsCopy(slot: Slot): boolean;
   /** Whether this node holds entries of the channel after the position. */

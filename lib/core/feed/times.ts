@@ -9,4 +9,11 @@ export const FEED_TIMES = {
   ownerBehindMs: 2_000,
   /** How long a reader's start is held back while the owner lacks entries that the reader has. Less than `answerMs`. */
   startWaitMs: 1_500,
+  /**
+   * All feeds whose channel has moved ask the new owner within this time. Until then they miss messages that are not stored, and
+   * the new owner would soon take their readers for gone (`settleMs` in ../presence/times.ts).
+   */
+  queueMs: 1_500,
+  /** While an owner is busy, those whose readers nobody tracks wait up to this much longer. */
+  queuePauseMs: 8_500,
 } as const;

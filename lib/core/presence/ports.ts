@@ -21,6 +21,8 @@ export interface PresencePorts {
   readersOf(channel: string): object[];
   /** A node with wire version 1 is in the cluster. */
   hasOldPeer(): boolean;
+  /** Makes this node ask the channel's new owner for a stream now, if it has not yet. */
+  hurryFeed(channel: string, now: number): void;
   /** Other nodes that read the channel from this one. */
   peersReading(channel: string): readonly NodeId[];
   /** Whether anyone reads the channel through this node. */

@@ -181,6 +181,11 @@ export class ChannelPresence {
     return hasGone;
   }
 
+  /** Whether an owner has asked who reads the channel here, or will for the app. */
+  isTracked(channel: string): boolean {
+    return this.#observer !== null || this.#localReaders.has(channel);
+  }
+
   expireQueries(): void {
     this.#queries.expireAll();
   }
@@ -205,8 +210,9 @@ export class ChannelPresence {
     this.#backlog.add(steps, now, budget);
   }
 
-  /** Another node has begun to read the channel from this one. */
-  onInterest(from: NodeId, channel: string, now: number): void {
+  /** Another node has begun to read the channel from this one. `isResumed`: it has read it before. */
+  onInterest(from: NodeId, channel: string, isResumed: boolean, now: number): void {
+    if (isResumed) this.#rosters.onStreamResumed(now);
     this.#rosters.onInterest(from, channel);
     this.#observeIfServed(channel, true, now);
     this.#handleToSelf(now);
@@ -389,6 +395,7 @@ export class ChannelPresence {
       case 'told':
         return this.#observer?.onTold(m, now);
       case 'readers-ask':
+        this.#ports.hurryFeed(m.channel, now);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#queries.onAnswer(from, m, now);

@@ -1,6 +1,7 @@
 /** A roster (user list) for each channel owned by this node and watched by any node's clients. */
 import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
+import { FEED_TIMES } from '../feed/times.js';
 import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
@@ -17,8 +18,9 @@ export class Rosters {
   readonly #versionPrefix: string;
   #lastVersion = 0;
   readonly #rosterPorts: RosterPorts;
-  /** When the table last changed. Nodes with readers then take a while to find the new owners. */
+  /** When slots last moved. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
+  #tableAt = Number.NEGATIVE_INFINITY;
   /** The table has changed since the rosters of lost slots were last looked for. */
   #mayHaveLost = false;
   readonly #deleteLost: (budget: number) => void;
@@ -81,6 +83,12 @@ export class Rosters {
     if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
   }
 
+  /** A stream that comes late after a move shows that its node has paused its queue of feeds, so others may still come. */
+  onStreamResumed(now: number): void {
+    const { queueMs, queuePauseMs } = FEED_TIMES;
+    if (now < this.#tableAt + queueMs + queuePauseMs) this.#movedAt = Math.max(this.#movedAt, now - queueMs);
+  }
+
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
     return visitInSteps(this.#rosters, (roster) => {
       if (roster.onNodeLost(peer, now)) this.#pending.add(roster);
@@ -98,6 +106,7 @@ export class Rosters {
   }
 
   onTable(now: number): void {
+    this.#tableAt = now;
     this.#movedAt = now;
     this.#mayHaveLost = true;
     this.#deleteLost(COST_PER_SHARE);
