@@ -174,6 +174,14 @@ for (const [method, path, init, code] of [
   });
 }
 
+test('a query may be as long as its limit, and the refusal of a longer one names the limit', async (t) => {
+  const node = await startNode(t);
+  const withQuery = (bytes: number) => call(node, `/healthz?${'x'.repeat(bytes)}`);
+  t.is((await withQuery(LIMITS.queryBytesMax)).status, 200);
+  t.is((await withQuery(LIMITS.queryBytesMax + 1)).body.error.message, 'the query is longer than 8192 bytes');
+  t.is((await withQuery(20_000)).body.error.message, 'the URL and the headers are longer than 16384 bytes');
+});
+
 test('history is read in pages, each from where the previous one ended', async (t) => {
   const node = await startNode(t);
   await post(node, '/v1/publish', { messages: [1, 2, 3, 4, 5].map((data) => ({ channel: 'c', data })) });

@@ -125,7 +125,7 @@ test('before its token is checked, a client cannot make the node buffer more tha
   const frame = 'x'.repeat(LIMITS.unauthenticatedFrameBytesMax + 1);
   const stranger = await new TestSocket(t, `${url}/v1/ws`).opened();
   stranger.send(frame);
-  t.is((await stranger.waitForClose()).code, WS_CLOSE.tooBig);
+  t.like(await stranger.waitForClose(), { code: WS_CLOSE.tooBig, reason: 'the frame is larger than 8192 bytes' });
   const alice = await open(t, url, 'alice');
   await alice.waitFor('connected');
   alice.send({ type: 'publish', ref: 1, messages: [{ channel: 'room', data: frame }] });

@@ -173,6 +173,9 @@ function onClientError(error: NodeJS.ErrnoException, socket: Duplex): void {
       rawError(new HalodError('timeout', 'the request did not arrive in time; send it again')),
     );
   }
-  const code = error.code === 'HPE_HEADER_OVERFLOW' ? 'too-large' : 'bad-request';
-  endWithTimeout(socket, rawError(new HalodError(code, `invalid HTTP request: ${error.code ?? error.message}`)));
+  const refusal =
+    error.code === 'HPE_HEADER_OVERFLOW'
+      ? new HalodError('too-large', `the URL and the headers are longer than ${HEADER_BYTES_MAX} bytes`)
+      : new HalodError('bad-request', `invalid HTTP request: ${error.code ?? error.message}`);
+  endWithTimeout(socket, rawError(refusal));
 }

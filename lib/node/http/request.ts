@@ -35,7 +35,8 @@ export function readTarget(url: string): Target {
   const relative = url.startsWith('/') ? url : url.replace(/^https?:\/\/[^/?#]*/i, '') || '/';
   const mark = relative.indexOf('?');
   const search = mark < 0 ? '' : relative.slice(mark);
-  if (search.length > LIMITS.queryBytesMax) throw new HalodError('too-large', 'the query is too long');
+  if (search.length - 1 > LIMITS.queryBytesMax)
+    throw new HalodError('too-large', `the query is longer than ${LIMITS.queryBytesMax} bytes`);
   // URLSearchParams turns invalid bytes into U+FFFD, which would make another name
   if (search.includes('%'))
     for (const [, name, value] of search.matchAll(NAMES_IN_QUERY)) decoded(value!.replace(BARE_PERCENT, '%25'), name!);

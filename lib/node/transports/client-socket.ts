@@ -4,7 +4,10 @@
  */
 import { WebSocket } from 'ws';
 import type { Departures } from './departures.js';
-import { parseRest, stopParsing } from './ws-internals.js';
+import { parseRest, payloadLimitOf, stopParsing } from './ws-internals.js';
+
+/** The close code of RFC 6455. */
+const TOO_BIG = 1009;
 
 /** Receives the frames of a client. */
 export interface FrameReceiver {
@@ -42,8 +45,10 @@ export class ClientSocket extends WebSocket {
     return true;
   }
 
-  /** ws also calls it, to answer the client's close frame. */
-  override close(code?: number, reason?: string | Buffer): void {
+  /** ws also calls it: to answer the client's close frame, and without a reason for a frame that is too large. */
+  override close(code?: number, given?: string | Buffer): void {
+    const limit = code === TOO_BIG && given === undefined ? payloadLimitOf(this) : undefined;
+    const reason = limit === undefined ? given : `the frame is larger than ${limit} bytes`;
     if (this.departures === null) super.close(code, reason);
     else this.departures.add(() => super.close(code, reason));
   }

@@ -52,6 +52,12 @@ export function limitPayload(ws: WebSocket, bytes: number): void {
   if (typeof receiver?._maxPayload === 'number') receiver._maxPayload = bytes;
 }
 
+/** The maximum message size that applies now; undefined if ws does not show it. */
+export function payloadLimitOf(ws: WebSocket): number | undefined {
+  const bytes = receiverOf(ws)?._maxPayload;
+  return typeof bytes === 'number' ? bytes : undefined;
+}
+
 /** Whether `limitPayload` has an effect. ws has no other way to ask for this before a connection exists. */
 function canLimitPayload(): boolean {
   const { Receiver } = wsPackage as { Receiver?: new () => Receiver };
