@@ -176,10 +176,27 @@ for (const [method, path, init, code] of [
 
 test('a query may be as long as its limit, and the refusal of a longer one names the limit', async (t) => {
   const node = await startNode(t);
-  const withQuery = (bytes: number) => call(node, `/healthz?${'x'.repeat(bytes)}`);
+  const withQuery = (bytes: number) => call(node, `/v1/cluster?${'x'.repeat(bytes)}`);
   t.is((await withQuery(LIMITS.queryBytesMax)).status, 200);
   t.is((await withQuery(LIMITS.queryBytesMax + 1)).body.error.message, 'the query is longer than 8192 bytes');
   t.is((await withQuery(20_000)).body.error.message, 'the URL and the headers are longer than 16384 bytes');
+});
+
+test('a user is present after an answered long-poll, but not after an aborted one', async (t) => {
+  const node = await startNode(t);
+  const users = async () => (await call(node, '/v1/presence/room')).body.users.join();
+  await post(node, '/v1/publish', { channel: 'room', data: 1 });
+  await call(node, '/v1/poll?user=ann&channel=room&after=start');
+  t.is(await users(), 'ann');
+  const abort = new AbortController();
+  const waiting = fetch(`${node.url}/v1/poll?user=bob&channel=room`, { signal: abort.signal }).catch(() => undefined);
+  const hasPolls = (count: number) => node.stats.polls === count;
+  await until(() => hasPolls(1));
+  t.regex(await users(), /bob/);
+  abort.abort();
+  await waiting;
+  await until(() => hasPolls(0));
+  t.notRegex(await users(), /bob/);
 });
 
 test('history is read in pages, each from where the previous one ended', async (t) => {

@@ -13,4 +13,6 @@ test('ended readers are capped, and taking or expiring them frees capacity', (t)
   Array.from(ended.expire(10_000));
   t.is(ended.size, 0);
   leaveAll(10_000);
+  ended.delete('room0', 'ann');
+  t.is(ended.size, ENDED_READERS_MAX / 2 - 1);
 });

@@ -153,7 +153,7 @@ test('anonymous readers are counted, and one that polls repeatedly counts once',
   t.is(anonymousCount(), 3);
 });
 
-test('anonymous readers that move to another node count once, and keep the channel occupied on their way', (t) => {
+test('of anonymous readers that have moved, their old node keeps one for a moment, so the channel stays occupied', (t) => {
   const cluster = startCluster(2);
   const [leaver, other] = cluster.nodes as [TestNode, TestNode];
   const watcher = enter(cluster, other, 'watcher', {});

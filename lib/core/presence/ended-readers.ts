@@ -36,7 +36,10 @@ export class EndedReaders {
   }
 
   delete(channel: string, user: string): void {
-    if (this.#channels.get(channel)?.delete(user)) this.#userCount--;
+    const users = this.#channels.get(channel);
+    if (!users?.delete(user)) return;
+    this.#userCount--;
+    if (users.size === 0) this.#channels.delete(channel);
   }
 
   /** The readers of the channel that may still come back. */
@@ -56,7 +59,6 @@ export class EndedReaders {
     return visitInSteps(entriesOf(this.#channels), ([channel, users]) => {
       const cost = CHECK_COST * (1 + users.size);
       for (const [user, { goneAt }] of users) if (now >= goneAt) this.delete(channel, user);
-      if (users.size === 0) this.#channels.delete(channel);
       return cost;
     });
   }

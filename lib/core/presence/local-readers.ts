@@ -40,7 +40,7 @@ export class LocalReaders {
   #connectedAnonymous = 0;
   /** The same times for anonymous readers without a connection. A new anonymous reader is taken for the first of them. */
   readonly #leavingAnonymous = new Deque<number>();
-  /** A reader that has moved is counted by its new node. Until this time it keeps the channel occupied, if no other does. */
+  /** A reader that has moved is counted by its new node. Until this time, one is reported even if none is left here, so the channel stays occupied. */
   #movedUntil: number | null = null;
   /** No reader without a connection counts as gone before this time. */
   #keepsLeavingUntil = 0;
