@@ -13,7 +13,7 @@ const [FEED_START] = encodeRouting({ type: 'feed-start', channel: '', streamId: 
 const [FEED_END] = encodeRouting({ type: 'feed-end', channel: '', streamId: 0 });
 
 /** Returns when the first node has adopted the table with the new node. */
-function joinUnderUsers(delayMs = 1, isObserved = false) {
+function joinUnderUsers(delayMs = 1, { isObserved = false, beforeMove = (_: TestCluster): void => undefined } = {}) {
   const cluster = Object.assign(new TestCluster(), { delayMs });
   cluster.startAll(1, { slots: SLOTS, sessionsPerSecond: 1e6 });
   const first = cluster.nodes[0]!;
@@ -29,6 +29,7 @@ function joinUnderUsers(delayMs = 1, isObserved = false) {
     }
     counts.unansweredMax = Math.max(counts.unansweredMax, counts.asked - counts.started - counts.refused);
   };
+  beforeMove(cluster);
   cluster.start({ seeds: [0], slots: SLOTS });
   cluster.runUntil(() => first.core.placement.table.members.length === 2, 5_000);
   const moved = [...sinks.keys()].filter((i) => first.core.locate(`@u${i}`).owner.id !== first.core.id);
@@ -88,10 +89,25 @@ test('a busy owner is asked for streams more slowly, but for all of them within 
 });
 
 test('channels whose readers are tracked do not wait for a busy owner', (t) => {
-  const { cluster, counts, moved } = joinUnderUsers(1, true);
+  const { cluster, counts, moved } = joinUnderUsers(1, { isObserved: true });
   Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
   cluster.run(FEED_TIMES.queueMs + 100);
   t.is(counts.asked, moved.length);
+});
+
+test('a key that lasts while its user is there outlasts the wait for a busy owner', (t) => {
+  const bindKeys = (cluster: TestCluster): void => {
+    for (let i = USERS - 20; i < USERS; i++)
+      cluster.publish(cluster.nodes[0]!, `@u${i}`, i, undefined, undefined, {
+        user: `u${i}`,
+        key: 'k',
+        while: 'connected',
+      });
+  };
+  const { cluster, sinks } = joinUnderUsers(1, { beforeMove: bindKeys });
+  Object.assign(cluster, { delayMs: BUSY_DELAY_MS });
+  cluster.run(FEED_TIMES.queueMs + FEED_TIMES.queuePauseMs + PRESENCE_TIMES.settleMs);
+  for (const sink of sinks.slice(-20)) t.is(sink.entries.length, 1);
 });
 
 for (const afterMs of [500, 2 * PRESENCE_TIMES.settleMs]) {

@@ -19,7 +19,13 @@ function createRoom() {
   const toWatcher = (_: NodeId, m: PresenceMessage) => void ('count' in m && counts.push([m.count, m.anonymous]));
   const roster = new Roster(
     'room',
-    { slices, newVersion: () => `v${nextVersion()}`, handledUpTo: (now) => now, send: toWatcher },
+    {
+      slices,
+      newVersion: () => `v${nextVersion()}`,
+      streamsComeUntil: () => 0,
+      handledUpTo: (now) => now,
+      send: toWatcher,
+    },
     0,
     0,
   );

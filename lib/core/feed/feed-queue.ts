@@ -2,6 +2,7 @@
  * Feeds whose channel has moved wait here for their turn to ask the new owner. If thousands asked at once, all messages to that node
  * would wait behind their requests.
  */
+import type { NodeId } from '../../wire/ids.js';
 import type { Feed } from './feed.js';
 import { FEED_TIMES } from './times.js';
 
@@ -9,6 +10,8 @@ import { FEED_TIMES } from './times.js';
 const UNANSWERED_MAX = 32;
 /** An owner that leaves a request unanswered for longer counts as busy. An answer may take two round trips, also between regions. */
 const BUSY_AFTER_MS = 200;
+/** Even a paused queue asks this often, which tells the owner that more will come (`onStreamResumed` in ../presence/rosters.ts). */
+const SILENCE_MAX_MS = 250;
 
 /** Feeds that become due one after the other, all within `queueMs`, not counting the time for which they are paused. */
 class PacedFeeds {
@@ -19,9 +22,10 @@ class PacedFeeds {
   /** Feeds that were added since then. */
   #added = 0;
   #pausedMs = 0;
+  #takenAt = 0;
 
   add(feed: Feed, now: number): void {
-    if (this.waiting.size === 0) [this.#beganAt, this.#added, this.#pausedMs] = [now, 0, 0];
+    if (this.waiting.size === 0) [this.#beganAt, this.#takenAt, this.#added, this.#pausedMs] = [now, now, 0, 0];
     this.waiting.add(feed);
     this.#added++;
   }
@@ -34,20 +38,23 @@ class PacedFeeds {
 
   take(now: number, onlyIfDue: boolean): Feed | undefined {
     const mayStay = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
-    if (this.waiting.size === 0 || (onlyIfDue && this.waiting.size < mayStay + 1)) return undefined;
+    const isDue = this.waiting.size >= mayStay + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
+    if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
     const feed = this.#next.next().value!;
     this.waiting.delete(feed);
+    this.#takenAt = now;
     return feed;
   }
 }
 
 export class FeedQueue {
   readonly #punctual = new PacedFeeds();
-  /** These pause while an owner is busy. */
+  /** These pause while their owner is busy. They all have the same, as after a join, so that no other owner waits because of it. */
   readonly #patient = new PacedFeeds();
-  /** When each has asked, earliest first. */
-  readonly #unanswered = new Map<Feed, number>();
-  #takenAt = 0;
+  #patientOwner: NodeId | undefined;
+  /** When and whom each has asked, earliest first. */
+  readonly #unanswered = new Map<Feed, { readonly owner: NodeId; readonly at: number }>();
+  #checkedAt = 0;
 
   get size(): number {
     return this.#punctual.waiting.size + this.#patient.waiting.size;
@@ -57,21 +64,25 @@ export class FeedQueue {
     return this.#punctual.waiting.has(feed) || this.#patient.waiting.has(feed);
   }
 
-  add(feed: Feed, now: number, isPatient: boolean): void {
-    if (!this.has(feed)) (isPatient ? this.#patient : this.#punctual).add(feed, now);
+  /** `mayPause`: the feed may take longer than `queueMs` if the owner is busy. */
+  add(feed: Feed, owner: NodeId | undefined, mayPause: boolean, now: number): void {
+    if (this.has(feed)) return;
+    if (this.#patient.waiting.size === 0) this.#patientOwner = owner;
+    (mayPause && owner === this.#patientOwner ? this.#patient : this.#punctual).add(feed, now);
   }
 
   /** Removes and returns the next feed, if its turn has come. */
   take(now: number): Feed | undefined {
-    const [oldestAt = now] = this.#unanswered.values();
-    this.#patient.pause(Math.max(this.#takenAt, oldestAt + BUSY_AFTER_MS), now);
-    this.#takenAt = now;
+    const [oldest] = this.#unanswered.values();
+    if (oldest !== undefined && oldest.owner === this.#patientOwner)
+      this.#patient.pause(Math.max(this.#checkedAt, oldest.at + BUSY_AFTER_MS), now);
+    this.#checkedAt = now;
     const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;
     return this.#punctual.take(now, onlyIfDue) ?? this.#patient.take(now, onlyIfDue);
   }
 
-  onAsked(feed: Feed, now: number): void {
-    this.#unanswered.set(feed, now);
+  onAsked(feed: Feed, owner: NodeId, now: number): void {
+    this.#unanswered.set(feed, { owner, at: now });
   }
 
   /** The feed has its answer, or needs none. Returns whether that makes room for another. */

@@ -329,7 +329,7 @@ export class Feeds {
 
   #openOrQueue(feed: Feed, now: number): void {
     if (!this.#mayQueue(feed)) return this.#open(feed, now);
-    this.#queue.add(feed, now, !this.#ports.isTracked(feed.channel));
+    this.#queue.add(feed, this.#ports.ownerOf(feed.slot), !this.#ports.isTracked(feed.channel), now);
     this.#openDue(0);
   }
 
@@ -349,7 +349,7 @@ export class Feeds {
   *#openInSteps(): Generator<number, void> {
     for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
       this.#open(feed, this.#now);
-      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed, this.#now);
+      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed, feed.upstream.node, this.#now);
       yield READER_COST;
     }
   }

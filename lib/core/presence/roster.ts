@@ -46,6 +46,8 @@ export interface RosterPorts {
   newVersion(): string;
   /** See presence-backlog.ts. */
   handledUpTo(now: number): number;
+  /** Until this time, nodes with readers of moved channels may still be on their way to this owner. */
+  streamsComeUntil(): number;
   send(to: NodeId, message: PresenceMessage): void;
 }
 
@@ -185,7 +187,7 @@ export class Roster {
     this.#endLost(now);
     if (this.#version === '' && this.asked.size > 0 && now < this.#gatherUntil) return true;
     const isTime = now >= (this.asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
-    const hasSettled = isTime && (this.#isSettled || !this.#awaitsParts);
+    const hasSettled = isTime && (this.#isSettled || (!this.#awaitsParts && now >= this.#ports.streamsComeUntil()));
     if (this.#version === '' || hasSettled !== this.#isSettled) {
       this.#isSettled = hasSettled;
       this.#sendAll(now);

@@ -21,6 +21,7 @@ export class Rosters {
   /** When slots last moved. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
   #tableAt = Number.NEGATIVE_INFINITY;
+  #streamsComeUntil = Number.NEGATIVE_INFINITY;
   /** The table has changed since the rosters of lost slots were last looked for. */
   #mayHaveLost = false;
   readonly #deleteLost: (budget: number) => void;
@@ -30,6 +31,7 @@ export class Rosters {
     this.#rosterPorts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       handledUpTo,
+      streamsComeUntil: () => this.#streamsComeUntil,
       send: ports.send,
       slices: ports.slices,
     };
@@ -86,7 +88,8 @@ export class Rosters {
   /** A stream that comes late after a move shows that its node has paused its queue of feeds, so others may still come. */
   onStreamResumed(now: number): void {
     const { queueMs, queuePauseMs } = FEED_TIMES;
-    if (now < this.#tableAt + queueMs + queuePauseMs) this.#movedAt = Math.max(this.#movedAt, now - queueMs);
+    const isMoving = now < Math.max(this.#movedAt + PRESENCE_TIMES.settleMs, this.#streamsComeUntil);
+    if (isMoving && now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
   }
 
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
