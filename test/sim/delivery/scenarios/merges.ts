@@ -186,6 +186,8 @@ export const MERGES: readonly ScriptedScenario[] = [
       ],
       faultsEndAt: CROSS_AT + CROSSED_PARTITION_MS + 8_000,
     }),
+    check: ({ counts }) =>
+      counts.gaps > CLIENTS.length ? `${counts.gaps} gaps, more than there are clients` : undefined,
     checkSituation: ({ counts }) => (counts.gaps > 0 ? undefined : 'no reader got a gap'),
     excused: {
       rule: 'unlisted',
