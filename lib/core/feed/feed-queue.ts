@@ -49,11 +49,11 @@ class PacedFeeds {
 
 export class FeedQueue {
   readonly #punctual = new PacedFeeds();
-  /** These pause while their owner is busy. They all have the same, as after a join, so that no other owner waits because of it. */
+  /** These pause while their owner is busy. They all have the same owner, as after a join, so feeds of other owners never pause. */
   readonly #patient = new PacedFeeds();
   #patientOwner: NodeId | undefined;
-  /** When and whom each has asked, earliest first. */
-  readonly #unanswered = new Map<Feed, { readonly owner: NodeId; readonly at: number }>();
+  /** In the order in which they have asked. */
+  readonly #unanswered = new Set<Feed>();
   #checkedAt = 0;
 
   get size(): number {
@@ -73,16 +73,16 @@ export class FeedQueue {
 
   /** Removes and returns the next feed, if its turn has come. */
   take(now: number): Feed | undefined {
-    const [oldest] = this.#unanswered.values();
-    if (oldest !== undefined && oldest.owner === this.#patientOwner)
-      this.#patient.pause(Math.max(this.#checkedAt, oldest.at + BUSY_AFTER_MS), now);
+    const [oldest] = this.#unanswered;
+    if (oldest?.upstream.kind === 'requested' && oldest.upstream.node === this.#patientOwner)
+      this.#patient.pause(Math.max(this.#checkedAt, oldest.upstream.requestedAt + BUSY_AFTER_MS), now);
     this.#checkedAt = now;
     const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;
     return this.#punctual.take(now, onlyIfDue) ?? this.#patient.take(now, onlyIfDue);
   }
 
-  onAsked(feed: Feed, owner: NodeId, now: number): void {
-    this.#unanswered.set(feed, { owner, at: now });
+  onAsked(feed: Feed): void {
+    this.#unanswered.add(feed);
   }
 
   /** The feed has its answer, or needs none. Returns whether that makes room for another. */

@@ -349,7 +349,7 @@ export class Feeds {
   *#openInSteps(): Generator<number, void> {
     for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
       this.#open(feed, this.#now);
-      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed, feed.upstream.node, this.#now);
+      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
       yield READER_COST;
     }
   }

@@ -131,12 +131,12 @@ export class ChannelPresence {
   }
 
   /** The client's connection has ended, and another may replace it. */
-  onDisconnect(reader: ClientReader, now: number, ending: Ending = 'closed'): void {
+  onDisconnect(reader: ClientReader, now: number, ending: Ending): void {
     const { channel, session } = reader;
     if (!session.isHidden) {
-      const member = this.#states.describe(session.user, [reader]);
-      if (!this.#localReaders.has(channel)) this.#endedReaders.add(channel, member, now);
-      if (ending === 'answered' && session.user !== '') this.#betweenPolls.add(channel, member, now);
+      const remember = (ended: EndedReaders) => ended.add(channel, this.#states.describe(session.user, [reader]), now);
+      if (!this.#localReaders.has(channel)) remember(this.#endedReaders);
+      if (ending === 'answered' && session.user !== '') remember(this.#betweenPolls);
     }
     this.#detach(reader, (local) => local.onDisconnect(reader, now, ending));
   }

@@ -310,9 +310,9 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.onFinished(error);
   }
 
-  /** `isAnswered`: the client is still there, and gets no error. */
-  release(isAnswered: boolean): void {
-    this.#session?.onClosed(this.#ports.now(), isAnswered);
+  /** `pollsAgain`: the client is still there, and gets no error. */
+  release(pollsAgain: boolean): void {
+    this.#session?.onClosed(this.#ports.now(), pollsAgain);
     this.#ports.requestFlush();
   }
 

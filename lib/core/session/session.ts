@@ -178,10 +178,10 @@ export class Session {
     if (--this.#unanswered === 0) this.#closeWhenAnswered?.();
   }
 
-  /** `isAnswered`: the session was that of a long-poll, whose client gets its answer. */
-  onClosed(now: number, isAnswered = false): void {
+  /** `pollsAgain`: the session was that of a long-poll, whose client gets its answer. */
+  onClosed(now: number, pollsAgain = false): void {
     if (this.state === 'closed') return;
-    const ending = isAnswered ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
+    const ending = pollsAgain ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
     this.state = 'closed';
     for (const reader of this.readers()) {
       this.#ports.presence.onDisconnect(reader, now, ending);
