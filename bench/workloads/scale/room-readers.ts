@@ -40,6 +40,8 @@ class RoomReader {
   readonly #tally: Tally;
   readonly #onSubscribed: () => void;
   #socket: LeanWebSocket | null = null;
+  /** The connection before a move. As the protocol asks, it stays open until the reader has resumed at the new node. */
+  #oldSocket: LeanWebSocket | null = null;
   #position = '';
   #next = 0;
 
@@ -51,7 +53,7 @@ class RoomReader {
   }
 
   connect(url: string): void {
-    this.leave();
+    this.#socket?.destroy();
     const { hostname: host, port } = new URL(url);
     const subscribe = { type: 'subscribe', channel: this.#channel, after: this.#position || 'now' };
     const socket: LeanWebSocket = new LeanWebSocket(
@@ -72,8 +74,20 @@ class RoomReader {
   }
 
   leave(): void {
+    this.#closeOldSocket();
     this.#socket?.destroy();
     this.#socket = null;
+  }
+
+  #move(url: string): void {
+    this.#oldSocket = this.#socket;
+    this.#socket = null;
+    this.connect(url);
+  }
+
+  #closeOldSocket(): void {
+    this.#oldSocket?.destroy();
+    this.#oldSocket = null;
   }
 
   #onFrame(frame: Frame, socket: LeanWebSocket): void {
@@ -86,13 +100,14 @@ class RoomReader {
     } else if (frame.type === 'subscribed') {
       // a reader that resumes keeps its position, because the messages after it are still to come
       this.#position ||= frame.position;
+      this.#closeOldSocket();
       this.#onSubscribed();
     } else if (frame.type === 'redirect') {
       this.#tally.redirects++;
       this.connect(frame.url);
     } else if (frame.type === 'move') {
       this.#tally.moves++;
-      setTimeout(() => socket === this.#socket && this.connect(frame.url), frame.afterMs);
+      setTimeout(() => socket === this.#socket && this.#move(frame.url), frame.afterMs);
     } else if (frame.type === 'gap' || frame.type === 'error') this.#tally.faults++;
   }
 }
