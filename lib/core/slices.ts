@@ -16,7 +16,7 @@ export const COST_PER_TURN = 2_000;
 /** With a clock, a slice also ends after this time. */
 export const SLICE_MS = 1;
 /** A slice is at most this many times as long while work has fallen behind. */
-export const STRETCH_MAX = 8;
+export const STRETCH_MAX = 32;
 /**
  * Work goes to the end of the queue after this share of a turn, so that short work does not wait for long work to end. It is also
  * the usual budget for work that starts at once.

@@ -1,6 +1,12 @@
 import test from 'ava';
+import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import { ChannelPresence } from '../../lib/core/presence/presence.js';
 import { PresenceBacklog } from '../../lib/core/presence/presence-backlog.js';
+import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { COST_PER_TURN, Slices, STRETCH_MAX } from '../../lib/core/slices.js';
+import type { NodeId } from '../../lib/wire/ids.js';
+import type { PresenceMessage } from '../../lib/wire/presence.js';
+import { SeededRandom } from '../sim/world-random.js';
 
 test('the longer the oldest work has waited, the more of it a turn does, up to a limit', (t) => {
   const slices = new Slices(() => undefined);
@@ -13,4 +19,56 @@ test('the longer the oldest work has waited, the more of it a turn does, up to a
     return (100 * (backlog.done - before)) / COST_PER_TURN;
   });
   t.deepEqual(turnsWorth, [1, 3, STRETCH_MAX]);
+});
+
+/** The owner of all channels, whose slices only run when the test says so. */
+class BusyOwner {
+  readonly rosters: Extract<PresenceMessage, { type: 'roster' }>[] = [];
+  readonly #slices = new Slices(() => undefined);
+  readonly presence = new ChannelPresence({
+    self: 'owner',
+    random: new SeededRandom(1),
+    slices: this.#slices,
+    send: (_: NodeId, m: PresenceMessage) => void (m.type === 'roster' && this.rosters.push(m)),
+    slotOf: () => 0,
+    ownerOf: () => 'owner',
+    serves: () => true,
+    readersOf: () => [],
+    peersReading: () => [],
+  } as unknown as PresencePorts);
+
+  watch(channel: string, version: string, now: number): void {
+    this.presence.onMessage('peer' as NodeId, { type: 'watch', items: [{ channel, version }] }, now);
+  }
+
+  catchUp(now: number): void {
+    while (this.#slices.hasWork) this.#slices.run(now);
+  }
+}
+
+test('a node that is 10 s behind does no work while it reads from its links', (t) => {
+  const owner = new BusyOwner();
+  owner.watch('first', '', 0);
+  for (let i = 0; i < 1_000; i++) owner.watch(`room${i}`, '', 10_000);
+  t.is(owner.rosters.length, 0);
+  owner.catchUp(10_000);
+  t.is(owner.rosters.length, 1_001);
+});
+
+test('the backlog of a node that is a minute behind stops growing', (t) => {
+  const owner = new BusyOwner();
+  for (let i = 0; i < 1_000; i++) owner.watch(`early${i}`, '', 0);
+  for (let i = 0; i < 100; i++) owner.watch(`late${i}`, '', 60_000);
+  t.true(owner.rosters.length >= 100);
+});
+
+test('a lease does not expire while its renewal waits in the backlog', (t) => {
+  const owner = new BusyOwner();
+  owner.watch('room', '', 0);
+  owner.catchUp(0);
+  for (let i = 0; i < 1_000; i++) owner.watch(`other${i}`, '', PRESENCE_TIMES.renewMs);
+  owner.watch('room', owner.rosters[0]!.version, PRESENCE_TIMES.renewMs);
+  owner.presence.tick(PRESENCE_TIMES.leaseMs);
+  owner.catchUp(PRESENCE_TIMES.leaseMs);
+  t.is(owner.rosters.filter(({ channel }) => channel === 'room').length, 1);
 });

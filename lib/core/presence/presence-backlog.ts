@@ -5,8 +5,8 @@
 import { Deque } from '../memory/deque.js';
 import type { Slices } from '../slices.js';
 
-/** A request that waited much longer would not renew its lease in time (`leaseMs` in times.ts). */
-const WAIT_MAX_MS = 5_000;
+/** Beyond this the queue must not grow any further, even if turns get long. */
+const WAIT_MAX_MS = 30_000;
 /** Slices grow by their usual length each time that the oldest work has waited this much longer. */
 const STRETCH_AFTER_MS = 250;
 

@@ -357,7 +357,9 @@ export class ChannelPresence {
 
   /** `now`: when it began. */
   *#renewAll(now: number): Generator<number, void> {
-    for (const steps of [this.#observer?.renew(now) ?? [], this.#views.renew(), this.#rosters.renew(now)]) {
+    // a lease must not expire while its renewal waits in the backlog
+    const handledAt = this.#backlog.handledUpTo(now);
+    for (const steps of [this.#observer?.renew(handledAt) ?? [], this.#views.renew(), this.#rosters.renew(handledAt)]) {
       for (const cost of steps) {
         this.#handleToSelf(Math.max(now, this.#ports.slices.now));
         yield cost;
