@@ -80,6 +80,7 @@ class RoomReader {
   }
 
   #move(url: string): void {
+    this.#closeOldSocket();
     this.#oldSocket = this.#socket;
     this.#socket = null;
     this.connect(url);
