@@ -88,8 +88,7 @@ export class Rosters {
   /** A stream that comes late after a move shows that its node has paused its queue of feeds, so others may still come. */
   onStreamResumed(now: number): void {
     const { queueMs, queuePauseMs } = FEED_TIMES;
-    const isMoving = now < Math.max(this.#movedAt + PRESENCE_TIMES.settleMs, this.#streamsComeUntil);
-    if (isMoving && now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
+    if (now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
   }
 
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {

@@ -1,0 +1,24 @@
+import test from 'ava';
+import { FEED_TIMES } from '../../lib/core/feed/times.js';
+import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import { Rosters } from '../../lib/core/presence/rosters.js';
+import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
+import { Slices } from '../../lib/core/slices.js';
+import type { NodeId } from '../../lib/wire/ids.js';
+import { SeededRandom } from '../sim/world-random.js';
+
+test('a stream that comes after a long pause still keeps a new roster from settling', (t) => {
+  const self = 'me' as NodeId;
+  const slices = new Slices(() => undefined);
+  const ports = { self, random: new SeededRandom(1), slices, send: () => {}, peersReading: () => [] };
+  const rosters = new Rosters(ports as unknown as PresencePorts, (now) => now);
+  rosters.onTable(0);
+  const lateAt = 2 * PRESENCE_TIMES.settleMs;
+  rosters.onStreamResumed(lateAt);
+  rosters.hasGone('room', 'alice', lateAt);
+  rosters.onReport(self, { type: 'readers', channel: 'room', version: 1, users: [], anonymous: 0 }, lateAt);
+  t.false(rosters.hasGone('room', 'alice', lateAt));
+  const settledAt = lateAt + FEED_TIMES.queueMs;
+  Array.from(rosters.sendDue(settledAt));
+  t.true(rosters.hasGone('room', 'alice', settledAt));
+});
