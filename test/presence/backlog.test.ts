@@ -46,19 +46,19 @@ class BusyOwner {
   }
 }
 
-test('a node that is 10 s behind does no work while it reads from its links', (t) => {
+test('a node that is 9 s behind does no work while it reads from its links', (t) => {
   const owner = new BusyOwner();
   owner.watch('first', '', 0);
-  for (let i = 0; i < 1_000; i++) owner.watch(`room${i}`, '', 10_000);
+  for (let i = 0; i < 1_000; i++) owner.watch(`room${i}`, '', 9_000);
   t.is(owner.rosters.length, 0);
-  owner.catchUp(10_000);
+  owner.catchUp(9_000);
   t.is(owner.rosters.length, 1_001);
 });
 
-test('the backlog of a node that is a minute behind stops growing', (t) => {
+test('the backlog of a node that is 11 s behind stops growing', (t) => {
   const owner = new BusyOwner();
   for (let i = 0; i < 1_000; i++) owner.watch(`early${i}`, '', 0);
-  for (let i = 0; i < 100; i++) owner.watch(`late${i}`, '', 60_000);
+  for (let i = 0; i < 100; i++) owner.watch(`late${i}`, '', 11_000);
   t.true(owner.rosters.length >= 100);
 });
 

@@ -92,7 +92,8 @@ export class KeyUpkeep {
     const { channel } = keys;
     for (const [key, user] of keys.bound) {
       if (!this.#ports.isReadable(channel)) return;
-      const isDue = this.#ports.hasGone(channel, user, this.#now) && this.#ageOf(keys.newestOf(key)!) >= BOUND_GRACE_MS;
+      const graceEndsAt = this.#now - this.#ageOf(keys.newestOf(key)!) + BOUND_GRACE_MS;
+      const isDue = this.#ports.hasGone(channel, user, graceEndsAt, this.#now);
       if (isDue) this.#publish({ channel, user, key, data: 'null' });
       yield isDue ? PUBLISH_COST : CHECK_COST;
     }

@@ -89,7 +89,9 @@ export class PresenceObserver {
 
   /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
   observe(channel: string, emitsPresent: boolean, now: number): void {
-    if (this.#find(channel) === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent, now));
+    const known = this.#find(channel);
+    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent, now));
+    else known.unneededSince = null;
   }
 
   // other nodes
@@ -228,11 +230,13 @@ export class PresenceObserver {
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
   *renew(now: number): Generator<number, void> {
     this.#lost.expire(now);
+    // renewals, and the reports of a short visit, may wait in the backlog
+    const handledAt = this.#ports.handledUpTo(now);
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
         this.#lost.giveUpIfLost(slot);
         const owns = this.#served.has(slot);
-        if (owns ? !this.#isNeeded(observed) : now >= observed.followedUntil) {
+        if (handledAt >= (owns ? this.#unneededSince(observed, now) : observed.followedUntil)) {
           channels.delete(channel);
           this.#doubts.delete(observed);
           this.#ports.unwatch(observed);
@@ -244,8 +248,11 @@ export class PresenceObserver {
     }
   }
 
-  #isNeeded(observed: ObservedChannel): boolean {
-    return !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
+  #unneededSince(observed: ObservedChannel, now: number): number {
+    const isNeeded =
+      !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
+    observed.unneededSince = isNeeded ? null : (observed.unneededSince ?? now);
+    return observed.unneededSince ?? Number.POSITIVE_INFINITY;
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */

@@ -5,8 +5,11 @@
 import { Deque } from '../memory/deque.js';
 import type { Slices } from '../slices.js';
 
-/** Beyond this the queue must not grow any further, even if turns get long. */
-const WAIT_MAX_MS = 30_000;
+/**
+ * No work waits much longer, even if turns get long. Each renewal meanwhile would add whole rosters and reports again, and a join
+ * would no longer wait for its rosters (`prepareMs` in ../lifecycle.ts).
+ */
+const WAIT_MAX_MS = 10_000;
 /** Slices grow by their usual length each time that the oldest work has waited this much longer. */
 const STRETCH_AFTER_MS = 250;
 

@@ -174,11 +174,14 @@ export class ChannelPresence {
     answer({ ok: false, error: error.toBody() });
   }
 
-  /** Whether the user is known not to read a channel that this node serves. The first call for a channel only begins to find out. */
-  hasGone(channel: string, user: string, now: number): boolean {
+  /**
+   * Whether the user is known not to read a channel that this node serves, after all reports that came until `reportedBy`. The
+   * first call for a channel only begins to find out.
+   */
+  hasGone(channel: string, user: string, reportedBy: number, now: number): boolean {
     const hasGone = this.#rosters.hasGone(channel, user, now);
     this.#handleToSelf(now);
-    return hasGone;
+    return hasGone && this.#backlog.handledUpTo(now) >= reportedBy;
   }
 
   /** Whether an owner has asked who reads the channel here, or will for the app. */
@@ -328,7 +331,9 @@ export class ChannelPresence {
 
   /** Returns the cost. */
   #reportPart(local: LocalReaders): number {
-    const users = local.report(this.#now(), this.#ports.send);
+    // a user who has left this node may be in another node's report that waits in the backlog
+    const now = local.tracker === this.#ports.self ? this.#backlog.handledUpTo(this.#now()) : this.#now();
+    const users = local.report(now, this.#ports.send);
     if (!local.isPending) this.#toReport.delete(local);
     this.#finishLater(local);
     this.#handleToSelf(this.#now());
@@ -357,9 +362,7 @@ export class ChannelPresence {
 
   /** `now`: when it began. */
   *#renewAll(now: number): Generator<number, void> {
-    // a lease must not expire while its renewal waits in the backlog
-    const handledAt = this.#backlog.handledUpTo(now);
-    for (const steps of [this.#observer?.renew(handledAt) ?? [], this.#views.renew(), this.#rosters.renew(handledAt)]) {
+    for (const steps of [this.#observer?.renew(now) ?? [], this.#views.renew(), this.#rosters.renew(now)]) {
       for (const cost of steps) {
         this.#handleToSelf(Math.max(now, this.#ports.slices.now));
         yield cost;

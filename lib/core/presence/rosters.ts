@@ -133,10 +133,12 @@ export class Rosters {
 
   /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
   renew(now: number): Generator<number, void> {
+    // a lease must not expire while its renewal waits in the backlog
+    const handledAt = this.#rosterPorts.handledUpTo(now);
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: RENEWAL_COST,
       visit: (roster, add) => {
-        for (const [node, until] of roster.watchers) if (now >= until) roster.watchers.delete(node);
+        for (const [node, until] of roster.watchers) if (handledAt >= until) roster.watchers.delete(node);
         if (roster.watchers.size === 0 && now >= roster.neededUntil) return this.#delete(roster);
         for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
           add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });

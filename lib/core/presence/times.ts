@@ -16,7 +16,7 @@ export const PRESENCE_TIMES = {
   gatherMs: 300,
   /** How often nodes repeat their requests. */
   renewMs: 5_000,
-  /** A request that is not repeated for this long expires, so a repeat may be lost, or wait in a backlog. */
+  /** A request that is not repeated for this long expires, so a repeat may be lost, or come late from a busy node. */
   leaseMs: 16_000,
   /** A request without an answer is repeated after this time. */
   retryMs: 500,
