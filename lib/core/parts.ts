@@ -252,7 +252,7 @@ export class Parts {
         isTimeKnown: () => startsAlone || this.clock.wasCompared,
         slotOf: (channel) => slotOf(channel, this.#options.table.slots),
         hasReaders: (channel) => this.feeds.hasReaders(channel),
-        hasGone: (channel, user, reportedBy, now) => this.presence.hasGone(channel, user, reportedBy, now),
+        hasGone: (...args) => this.presence.hasGone(...args),
         deliver: (channel, entries, now) => this.feeds.onEntries(channel, entries, now),
         gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),

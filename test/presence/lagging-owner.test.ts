@@ -42,20 +42,23 @@ function lag(cluster: TestCluster, node: TestNode): void {
   node.core.tick(cluster.now);
 }
 
-test('a user who moves from the owner to another node does not leave', (t) => {
-  const { cluster, owner, other, events, enter } = start();
-  const before = enter(owner, 'alice');
-  cluster.run(500);
-  lag(cluster, owner);
-  const after = enter(other, 'alice');
-  cluster.run(100);
-  before.session.onClosed(cluster.now);
-  cluster.run(2 * LAG_MS);
-  t.deepEqual(events, ['join alice']);
-  after.session.onClosed(cluster.now);
-  cluster.run(3_000);
-  t.deepEqual(events, ['join alice', 'leave alice']);
-});
+for (const how of ['disconnects', 'unsubscribes']) {
+  test(`a user who reads at another node, and then ${how} at the owner, does not leave`, (t) => {
+    const { cluster, owner, other, events, enter } = start();
+    const before = enter(owner, 'alice');
+    cluster.run(4_000);
+    lag(cluster, owner);
+    const after = enter(other, 'alice');
+    cluster.run(100);
+    if (how === 'disconnects') before.session.onClosed(cluster.now);
+    else before.session.onMessage({ type: 'unsubscribe', channel: 'room' }, cluster.now);
+    cluster.run(2 * LAG_MS);
+    t.deepEqual(events, ['join alice']);
+    after.session.onClosed(cluster.now);
+    cluster.run(3_000);
+    t.deepEqual(events, ['join alice', 'leave alice']);
+  });
+}
 
 test('the key of a user who has just come lasts until the user has gone', (t) => {
   const { cluster, owner, other, enter } = start();
@@ -72,12 +75,16 @@ test('the key of a user who has just come lasts until the user has gone', (t) =>
   t.deepEqual(values(), ['here', null]);
 });
 
-test('a visit that ends before its report is handled has its events', (t) => {
-  const { cluster, owner, other, events, enter } = start();
-  lag(cluster, owner);
-  const { session } = enter(other, 'alice');
-  cluster.run(500);
-  session.onClosed(cluster.now);
-  cluster.run(2 * LAG_MS);
-  t.deepEqual(events, ['join alice', 'leave alice']);
-});
+for (const present of [[], ['bob']]) {
+  test(`a visit to a room of ${present.length} that ends before its report is handled has its events`, (t) => {
+    const { cluster, owner, other, events, enter } = start();
+    for (const user of present) enter(owner, user);
+    cluster.run(4_000);
+    lag(cluster, owner);
+    const { session } = enter(other, 'alice');
+    cluster.run(500);
+    session.onClosed(cluster.now);
+    cluster.run(2 * LAG_MS);
+    t.deepEqual(events.slice(present.length), ['join alice', 'leave alice']);
+  });
+}

@@ -22,10 +22,10 @@ export interface ChannelsPorts {
   /** The channel has readers, on this node or on others. */
   hasReaders(channel: string): boolean;
   /**
-   * Whether the user is known not to read this channel, which this node serves, after all reports that came until `reportedBy`.
-   * Asking makes the node find out.
+   * Whether the user is known not to read this channel, which this node serves. That takes all reports that came before
+   * `reportsUntil`. Asking makes the node find out.
    */
-  hasGone(channel: string, user: string, reportedBy: number, now: number): boolean;
+  hasGone(channel: string, user: string, reportsUntil: number, now: number): boolean;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
   deliver(channel: string, entries: readonly Entry[], now: number): void;
   /** Readers of the channel must get this gap notice before any later message. */

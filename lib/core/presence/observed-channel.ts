@@ -18,8 +18,8 @@ export class ObservedChannel implements RosterReader {
   readonly session = this;
   /** If another node owns the channel, this one follows it until then, unless the owner asks again. */
   followedUntil = 0;
-  /** When its owner found it without readers and events; null if a reader has come since. */
-  unneededSince: number | null = null;
+  /** Since when it is known to have no readers and no waiting events; infinite while it may have some. */
+  unneededSince = Number.POSITIVE_INFINITY;
   readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;

@@ -91,7 +91,7 @@ export class PresenceObserver {
   observe(channel: string, emitsPresent: boolean, now: number): void {
     const known = this.#find(channel);
     if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent, now));
-    else known.unneededSince = null;
+    else known.unneededSince = Number.POSITIVE_INFINITY;
   }
 
   // other nodes
@@ -230,13 +230,16 @@ export class PresenceObserver {
   /** Asks the next owners again to follow this node's channels, and forgets unneeded channels. */
   *renew(now: number): Generator<number, void> {
     this.#lost.expire(now);
-    // renewals, and the reports of a short visit, may wait in the backlog
-    const handledAt = this.#ports.handledUpTo(now);
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
         this.#lost.giveUpIfLost(slot);
-        const owns = this.#served.has(slot);
-        if (handledAt >= (owns ? this.#unneededSince(observed, now) : observed.followedUntil)) {
+        const checkedAt = Math.max(now, this.#ports.slices.now);
+        observed.unneededSince = this.#isNeeded(observed)
+          ? Number.POSITIVE_INFINITY
+          : Math.min(observed.unneededSince, checkedAt);
+        // the next `follow`, or the reports of a short visit, may wait in the backlog
+        const endsAt = this.#served.has(slot) ? observed.unneededSince : observed.followedUntil;
+        if (this.#ports.handledUpTo(checkedAt) >= endsAt) {
           channels.delete(channel);
           this.#doubts.delete(observed);
           this.#ports.unwatch(observed);
@@ -248,11 +251,8 @@ export class PresenceObserver {
     }
   }
 
-  #unneededSince(observed: ObservedChannel, now: number): number {
-    const isNeeded =
-      !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
-    observed.unneededSince = isNeeded ? null : (observed.unneededSince ?? now);
-    return observed.unneededSince ?? Number.POSITIVE_INFINITY;
+  #isNeeded(observed: ObservedChannel): boolean {
+    return !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */

@@ -6,8 +6,8 @@ import { Deque } from '../memory/deque.js';
 import type { Slices } from '../slices.js';
 
 /**
- * No work waits much longer, even if turns get long. Each renewal meanwhile would add whole rosters and reports again, and a join
- * would no longer wait for its rosters (`prepareMs` in ../lifecycle.ts).
+ * Work that has waited this long is done even if turns get long. A node that is further behind gets whole rosters and reports again
+ * with every renewal, and a join gives up waiting for it (`prepareMs` in ../lifecycle.ts).
  */
 const WAIT_MAX_MS = 10_000;
 /** Slices grow by their usual length each time that the oldest work has waited this much longer. */

@@ -127,7 +127,13 @@ export class ChannelPresence {
 
   /** The client has unsubscribed. */
   detach(reader: ClientReader): void {
-    this.#detach(reader, (local) => local.remove(reader));
+    if (this.#views.size > 0) this.#views.unwatch(reader);
+    const local = this.#localReaders.get(reader.channel);
+    const remove = (): void => this.#remove(reader, local, (from) => from.remove(reader));
+    // the user may be in another node's report that waits in the backlog
+    if (local?.tracker === this.#ports.self && !this.#backlog.isEmpty)
+      this.#addToBacklog(oneStep(remove, USER_COST), this.#now(), 0);
+    else remove();
   }
 
   /** The client's connection has ended, and another may replace it. */
@@ -138,12 +144,11 @@ export class ChannelPresence {
       if (!this.#localReaders.has(channel)) remember(this.#endedReaders);
       if (ending === 'answered' && session.user !== '') remember(this.#betweenPolls);
     }
-    this.#detach(reader, (local) => local.onDisconnect(reader, now, ending));
+    if (this.#views.size > 0) this.#views.unwatch(reader);
+    this.#remove(reader, this.#localReaders.get(channel), (from) => from.onDisconnect(reader, now, ending));
   }
 
-  #detach(reader: ClientReader, removeFrom: (local: LocalReaders) => void): void {
-    if (this.#views.size > 0) this.#views.unwatch(reader);
-    const local = this.#localReaders.get(reader.channel);
+  #remove(reader: ClientReader, local: LocalReaders | undefined, removeFrom: (local: LocalReaders) => void): void {
     if (local !== undefined && !reader.session.isHidden) {
       removeFrom(local);
       this.#toReport.add(local);
@@ -175,13 +180,13 @@ export class ChannelPresence {
   }
 
   /**
-   * Whether the user is known not to read a channel that this node serves, after all reports that came until `reportedBy`. The
-   * first call for a channel only begins to find out.
+   * Whether the user is known not to read a channel that this node serves. That takes all reports that came before
+   * `reportsUntil`. The first call for a channel only begins to find out.
    */
-  hasGone(channel: string, user: string, reportedBy: number, now: number): boolean {
+  hasGone(channel: string, user: string, reportsUntil: number, now: number): boolean {
     const hasGone = this.#rosters.hasGone(channel, user, now);
     this.#handleToSelf(now);
-    return hasGone && this.#backlog.handledUpTo(now) >= reportedBy;
+    return hasGone && this.#backlog.handledUpTo(now) >= reportsUntil;
   }
 
   /** Whether an owner has asked who reads the channel here, or will for the app. */
@@ -203,9 +208,8 @@ export class ChannelPresence {
     this.#addToBacklog(this.#handleLater(from, m, cost), now, this.#backlog.isOverdue(now) ? 2 * cost : 0);
   }
 
-  *#handleLater(from: NodeId, m: PresenceMessage, cost: number): Generator<number, void> {
-    this.#handle(from, m, this.#now());
-    yield cost;
+  #handleLater(from: NodeId, m: PresenceMessage, cost: number): Iterable<number, void> {
+    return oneStep(() => this.#handle(from, m, this.#now()), cost);
   }
 
   #addToBacklog(steps: Iterable<number, void>, now: number, budget = COST_PER_SHARE): void {
@@ -436,6 +440,11 @@ export class ChannelPresence {
     while (isAtOnce && local.hasWork) local.report(now, this.#ports.send);
     this.#finishLater(local);
   }
+}
+
+function* oneStep(act: () => void, cost: number): Generator<number, void> {
+  act();
+  yield cost;
 }
 
 function costOf(m: PresenceMessage): number {

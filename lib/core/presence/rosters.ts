@@ -75,6 +75,9 @@ export class Rosters {
   onReport(from: NodeId, m: RosterReport, now: number): void {
     const roster = this.#rosters.get(m.channel);
     if (roster === undefined) return;
+    // changes are sent rarely while the backlog is behind, so the start and the end of a visit would cancel out
+    const isBehind = this.#rosterPorts.handledUpTo(now) < now - PRESENCE_TIMES.changesMs;
+    if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
     if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
     this.#pending.add(roster);
   }
