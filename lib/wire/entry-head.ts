@@ -84,6 +84,10 @@ export function markDuplicate(buffer: Buffer, start: number): void {
   buffer[start + 1]! |= IS_DUPLICATE >> 8;
 }
 
+export function unmarkDuplicate(buffer: Buffer, start: number): void {
+  buffer[start + 1]! &= ~(IS_DUPLICATE >> 8);
+}
+
 /** Clears the flags that only concern the sender's memory. */
 export function clearLocalFlags(buffer: Buffer, start: number): void {
   buffer[start + 1]! &= ~(LOCAL_FLAGS >> 8);

@@ -1,5 +1,6 @@
-/** An id that retention has freed is used again, while a journal or another node still remembers its first message. */
+/** An id that retention or a deletion has freed is used again, while a journal or another node still remembers its first message. */
 import test from 'ava';
+import type { NewMessage } from '../../lib/wire/entry.js';
 import { TestCluster, type TestNode } from './cluster.js';
 
 const ID_TTL_MS = 2_000;
@@ -36,3 +37,35 @@ for (const [limit, history] of Object.entries(LIMITS)) {
     t.deepEqual(listed(cluster, cluster.start({ channels, records })), ['second']);
   });
 }
+
+/** Three owners in turn, none of which knows what the others stored: a message, a clearing, and a message with the same id. */
+function mergeInOrder(order: readonly number[], fields: Partial<NewMessage>) {
+  const cluster = new TestCluster();
+  const backups = ['first', null, 'second'].map((data) => {
+    const node = cluster.start();
+    cluster.runUntil(() => cluster.agreed(1), 5_000);
+    if (data === null) cluster.publish(node, 'room', null, undefined, 'deletion');
+    else cluster.publish(node, 'room', data, 'id', undefined, fields);
+    cluster.run(100);
+    const records = Array.from(node.core.channels.backup(), (record) => Uint8Array.from(record));
+    cluster.kill(node);
+    return records;
+  });
+  const node = cluster.start({ records: order.flatMap((i) => backups[i]!) });
+  cluster.run(100);
+  return { data: listed(cluster, node).filter((data) => data !== null), store: node.core.channels.store };
+}
+
+for (const name of ['012', '021', '102', '120', '201', '210']) {
+  const order = [...name].map(Number);
+  test(`a message with an id that a clearing has freed is kept, if the logs arrive in the order ${name}`, (t) => {
+    t.deepEqual(mergeInOrder(order, {}).data, ['second']);
+    const { store } = mergeInOrder(order, { key: 'k' });
+    const value = store.keys.of('room')!.newestOf('k')!;
+    t.deepEqual([value.stamp, value.length > 0], [store.entries.stampOf(store.channel('room')!.at(2)!), true]);
+  });
+}
+
+test('a numbered message that was stored before and after a clearing stays deleted', (t) => {
+  t.deepEqual(mergeInOrder([0, 2, 1], { publisher: 'p', seq: 1 }).data, []);
+});

@@ -315,6 +315,17 @@ export class Channel {
     this.#storedAgain = [...others, [...new Set([...known, original, address])]];
   }
 
+  /** Undoes `addDuplicate`: the entry is another message than those at the addresses in `earlier`. */
+  removeDuplicate({ isMessage }: EntryReader, address: number, earlier: readonly number[]): void {
+    this.#duplicates--;
+    if (isMessage) this.#messages++;
+    this.#storedAgain = this.#storedAgain
+      .flatMap((group) =>
+        group.includes(address) ? [earlier, group.filter((one) => !earlier.includes(one))] : [group],
+      )
+      .filter((group) => group.length > 1);
+  }
+
   // delivery
 
   setBehind(isBehind: boolean): void {

@@ -119,17 +119,32 @@ export class Deduplicator {
     if (entry.isErased && (hasId || !entry.hasExplicitId)) this.#ids.markRemoved(hashOfDeleted(channel, entry));
   }
 
-  /** Frees the ids of the channel's messages up to this stamp. */
-  freeIds(channel: Channel, stamp: number): void {
+  /** Frees the ids of the channel's messages up to this stamp. Returns the later entries that are no duplicates after all. */
+  freeIds(channel: Channel, stamp: number): number[] {
     const before = channel.clearedStamp;
-    if (stamp <= before) return;
+    if (stamp <= before) return [];
     channel.setClearedStamp(stamp);
+    const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
       this.#free(channel, entry, before);
       if (ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
+      if (entry.isDuplicate && !entry.isDeletion && this.#showIfFreed(channel, address, stamp)) shown.push(address);
     }
     this.#slices.start(this.#freeAll(channel, before, stamp));
+    return shown;
+  }
+
+  /** Logs arrive in any order, so a message with a reused id may have been hidden before the clearing that freed the id came. */
+  #showIfFreed(channel: Channel, address: number, clearedStamp: number): boolean {
+    const { user, publisher, seq } = this.#entries.at(address);
+    const cleared = channel.otherEntriesOf(address).filter((other) => this.#entries.stampOf(other) <= clearedStamp);
+    const hasSameNumber = (other: EntryReader): boolean =>
+      seq > 0 && other.seq === seq && other.isFrom(user, publisher);
+    if (cleared.length === 0 || cleared.some((other) => hasSameNumber(this.#entries.at(other)))) return false;
+    this.#entries.unmarkDuplicate(address);
+    channel.removeDuplicate(this.#entries.at(address), address, cleared);
+    return true;
   }
 
   /** This only reclaims memory, because the channel's ids have other hashes by now. */

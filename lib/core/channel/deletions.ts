@@ -36,7 +36,7 @@ export class Deletions {
   }
 
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
-  onEntry(channel: Channel, address: number, askedAt: number): void {
+  onEntry(channel: Channel, address: number, askedAt: number, now: number): void {
     const entry = this.#entries.at(address);
     if (!entry.isDeletion) return this.#eraseIfDeleted(channel, address);
     const { stamp } = entry;
@@ -45,10 +45,18 @@ export class Deletions {
     this.#count++;
     const clearedBefore = channel.deletionNaming(null)?.stamp ?? 0;
     channel.addDeletion({ stamp, id, askedAt });
-    if (id === null) this.#deduplicator.freeIds(channel, stamp);
+    if (id === null) this.freeIds(channel, stamp, now);
     this.#keys.onDeletion(channel.name, id, stamp);
     if (id === null) return this.#slices.start(this.#clear(channel, clearedBefore, stamp));
     for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
+  }
+
+  /** The channel was cleared at this stamp, or may have been. */
+  freeIds(channel: Channel, stamp: number, now: number): void {
+    for (const address of this.#deduplicator.freeIds(channel, stamp)) {
+      const entry = this.#entries.at(address);
+      if (entry.hasTags) this.#keys.onAdded(entry, false, now);
+    }
   }
 
   /** The values of a slot are gone from memory, and must leave the journal as deleted messages do. */

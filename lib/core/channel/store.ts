@@ -204,7 +204,7 @@ export class ChannelStore {
     const part = channel.partOf(log);
     const s = log.end + 1;
     const stamp = this.nextStamp(slot, now);
-    this.#freeIdsIfCleared(channel, stamp);
+    this.#freeIdsIfCleared(channel, stamp, now);
     const segment = this.entries.segmentWithRoom(roomFor(unplaced));
     const start = segment.end;
     const isFirst = channel.isNew && !this.evictedNames.has(slot.number, channel.name);
@@ -221,7 +221,7 @@ export class ChannelStore {
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     if (entry.stamp > channel.removedStamp) {
-      this.#freeIdsIfCleared(channel, entry.stamp);
+      this.#freeIdsIfCleared(channel, entry.stamp, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       return channel;
@@ -259,8 +259,8 @@ export class ChannelStore {
   }
 
   /** Entries that this node has missed may have cleared the channel. Then a new message with an older one's id is not a duplicate. */
-  #freeIdsIfCleared(channel: Channel, newStamp: number): void {
-    if (channel.takeUnseenRemovals()) this.deduplicator.freeIds(channel, newStamp - 1);
+  #freeIdsIfCleared(channel: Channel, newStamp: number, now: number): void {
+    if (channel.takeUnseenRemovals()) this.deletions.freeIds(channel, newStamp - 1, now);
   }
 
   #skipTo(channel: Channel, part: ChannelPart, s: number, now: number): void {
@@ -286,7 +286,7 @@ export class ChannelStore {
       this.keys.onAdded(this.entries.at(address), isDisputed, now);
     }
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
-    if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt);
+    if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
   }
 

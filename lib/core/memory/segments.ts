@@ -12,6 +12,7 @@ import {
   markRemoved,
   sAt,
   stampAt,
+  unmarkDuplicate,
 } from '../../wire/entry-head.js';
 import type { LogId } from '../../wire/ids.js';
 
@@ -141,6 +142,10 @@ export class Segments {
 
   markDuplicate(address: number): void {
     markDuplicate(this.segmentOf(address)!.buffer, offsetOf(address));
+  }
+
+  unmarkDuplicate(address: number): void {
+    unmarkDuplicate(this.segmentOf(address)!.buffer, offsetOf(address));
   }
 
   remove(address: number): void {
