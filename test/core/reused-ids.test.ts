@@ -69,3 +69,30 @@ for (const name of ['012', '021', '102', '120', '201', '210']) {
 test('a numbered message that was stored before and after a clearing stays deleted', (t) => {
   t.deepEqual(mergeInOrder([0, 2, 1], { publisher: 'p', seq: 1 }).data, []);
 });
+
+for (const isCleared of [true, false]) {
+  test(`an id is used again while two nodes are away, which ${isCleared ? 'hold a' : 'hold no'} clearing`, (t) => {
+    const cluster = new TestCluster();
+    cluster.startAll(5);
+    const holders = cluster.nodes[0]!.core.placement.table.holdersOf(
+      cluster.nodes[0]!.core.placement.table.slotOf('room'),
+    );
+    const away = holders.slice(0, 2).map((id) => cluster.nodes.find((node) => node.core.id === id)!);
+    const others = cluster.nodes.filter((node) => !away.includes(node));
+    cluster.publish(away[0]!, 'room', 'first', 'id');
+    cluster.run(1_000);
+    for (const one of away) for (const other of others) cluster.cut(one, other);
+    const clearing = isCleared ? cluster.publish(away[0]!, 'room', null, undefined, 'deletion') : undefined;
+    cluster.run(10_000);
+    const again = cluster.publish(others[0]!, 'room', 'second', 'id');
+    cluster.run(1_000);
+    t.deepEqual([clearing?.result?.ok ?? true, again.result?.ok], [true, true]);
+    cluster.heal();
+    cluster.runUntil(() => cluster.agreed(5), 60_000);
+    cluster.run(5_000);
+    t.deepEqual(
+      listed(cluster, others[0]!).filter((data) => data !== null),
+      [isCleared ? 'second' : 'first'],
+    );
+  });
+}

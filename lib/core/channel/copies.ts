@@ -191,6 +191,13 @@ export class Copies {
     return [this.#table, this.#nextTable].some(hasOnlyFailedHolders);
   }
 
+  /** So many nodes are away that an acknowledged entry may be on none of the others, as while a whole cluster starts again. */
+  get mayLackEntries(): boolean {
+    const live = new Set(this.#table?.members.filter(({ live }) => live).map(({ id }) => id));
+    const away = (this.#nextTable ?? this.#table)?.members.filter(({ id }) => !live.has(id)) ?? [];
+    return away.length >= Math.max(2, this.#options.acks);
+  }
+
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
   hasLostOnlyHolder(slot: Slot): boolean {
     return this.#options.copies === 1 && this.hasLostHolders(slot, []);

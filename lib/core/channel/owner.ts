@@ -116,7 +116,8 @@ export class Owner {
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
     const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
     if (known === 'deleted') return request.done(MESSAGE_DELETED);
-    if (known !== null) return this.#answerDuplicate(request, channel!, known, now);
+    if (known !== null && !this.#mayBeFreed(request.entry, channel!, known))
+      return this.#answerDuplicate(request, channel!, known, now);
     // before the order, because each refusal leaves a hole in the publisher's numbers
     if (channel?.hasEnded && kind !== 'deletion') return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
@@ -131,6 +132,16 @@ export class Owner {
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
       now,
     );
+  }
+
+  /**
+   * Whether a node that is away may hold a clearing that has freed the id of this plain message. It is then stored again, and
+   * history hides it unless such a clearing comes.
+   */
+  #mayBeFreed({ seq, kind, key, replaces }: Entry, channel: Channel, known: number | 'removed'): boolean {
+    if (known === 'removed' || seq > 0 || (kind ?? key ?? replaces) !== undefined || channel.hasEnded) return false;
+    const { entries } = this.#store;
+    return !entries.partAt(channel, known).log.isOwn && !entries.at(known).isErased && this.#copies.mayLackEntries;
   }
 
   /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
