@@ -53,7 +53,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'the ids of a channel stay taken after it was cleared',
-    edit: { file: 'core/channel/deletions', find: 'this.#deduplicator.freeIds(channel, stamp);', replace: ';' },
+    edit: { file: 'core/channel/deletions', find: 'this.freeIds(channel, stamp, now);', replace: ';' },
     profiles: ['arrivals'],
     seedsMax: 1,
     quick: true,
