@@ -11,7 +11,7 @@ import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import type { Slices, Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
 import type { Channel } from './channel.js';
-import { type Entries, ownsId } from './entries.js';
+import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
 
 /** See `findPublished`. */
@@ -139,9 +139,8 @@ export class Deduplicator {
   #showIfFreed(channel: Channel, address: number, clearedStamp: number): boolean {
     const { user, publisher, seq } = this.#entries.at(address);
     const cleared = channel.otherEntriesOf(address).filter((other) => this.#entries.stampOf(other) <= clearedStamp);
-    const hasSameNumber = (other: EntryReader): boolean =>
-      seq > 0 && other.seq === seq && other.isFrom(user, publisher);
-    if (cleared.length === 0 || cleared.some((other) => hasSameNumber(this.#entries.at(other)))) return false;
+    const isRetry = cleared.some((other) => hasSameNumber(this.#entries.at(other), { user, publisher, seq }));
+    if (cleared.length === 0 || isRetry) return false;
     this.#entries.unmarkDuplicate(address);
     channel.removeDuplicate(this.#entries.at(address), address, cleared);
     return true;

@@ -83,13 +83,12 @@ export class Entries extends Segments {
     message: Pick<NewMessage, 'user' | 'publisher' | 'seq' | 'explicitId'>,
     idsAfter = channel.clearedStamp,
   ): number | undefined {
-    const { user, publisher, seq, explicitId } = message;
+    const { user, explicitId } = message;
     let duplicate: number | undefined;
     for (const address of this.candidates(channel, [explicitId, numberedId(message)], user)) {
       const entry = this.at(address);
-      const hasSameNumber = seq > 0 && entry.seq === seq && entry.isFrom(user, publisher);
       const mayHaveSameId = explicitId !== '' && ownsId(entry, idsAfter);
-      if (!hasSameNumber && !(mayHaveSameId && entry.hasId(user, explicitId))) continue;
+      if (!hasSameNumber(entry, message) && !(mayHaveSameId && entry.hasId(user, explicitId))) continue;
       if (!entry.isDuplicate) return address;
       duplicate = address;
     }
@@ -206,4 +205,12 @@ export function editOf(id: string): string {
 /** Clearing a channel frees the ids of its messages. Deletions keep theirs, or a late retry of one would delete again. */
 export function ownsId(entry: EntryReader, clearedStamp: number): boolean {
   return entry.hasExplicitId && (entry.stamp > clearedStamp || entry.isDeletion);
+}
+
+/** Whether the entry is this numbered message of a publisher. */
+export function hasSameNumber(
+  entry: EntryReader,
+  { user, publisher, seq }: Pick<NewMessage, 'user' | 'publisher' | 'seq'>,
+): boolean {
+  return seq > 0 && entry.seq === seq && entry.isFrom(user, publisher);
 }
