@@ -191,7 +191,7 @@ export class Copies {
     return [this.#table, this.#nextTable].some(hasOnlyFailedHolders);
   }
 
-  /** So many nodes are away that an acknowledged entry may be on none of the others, as while a whole cluster starts again. */
+  /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
   get mayLackEntries(): boolean {
     const live = new Set(this.#table?.members.filter(({ live }) => live).map(({ id }) => id));
     const away = (this.#nextTable ?? this.#table)?.members.filter(({ id }) => !live.has(id)) ?? [];
