@@ -2,6 +2,6 @@ apiVersion: v2
 name: halod
 description: Real-time messages to browsers, from nodes that find each other by gossip
 type: application
-version: 1.0.0-rc.2
-appVersion: 1.0.0-rc.2
+version: 1.0.0-rc.3
+appVersion: 1.0.0-rc.3
 kubeVersion: '>=1.30.0-0'
