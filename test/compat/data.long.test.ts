@@ -6,11 +6,31 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
+import { until } from '../../bench/torture/harness/cluster.js';
+import { call } from '../node/running.js';
+import { PATIENCE_MS } from '../process/started.js';
 import { testClusterAndBackup, testSingleNodes, testWithTar } from './opening.js';
 import { RELEASES } from './releases.js';
-import { ARCHIVES } from './stored.js';
+import { ARCHIVES, BOUND, openStored, readChannel, unpack } from './stored.js';
 
 for (const { commit } of RELEASES) testClusterAndBackup(join(ARCHIVES, `${commit}.tgz`));
+
+for (const { commit } of RELEASES.filter(({ format }) => format >= 3)) {
+  testWithTar(`${commit}.tgz: a key that is bound to a user is removed if the user does not come back`, async (t) => {
+    const stored = await unpack(t, join(ARCHIVES, `${commit}.tgz`));
+    const node = await openStored(t, stored, { data: join(stored.folder, 'killed') });
+    const { channel, key, user } = BOUND;
+    await until(
+      'the key is removed',
+      PATIENCE_MS,
+      async () => !(key in (await call(node, `/v1/state/${channel}`)).body.state),
+    );
+    t.like((await readChannel(node, channel)).messages, [
+      { key, user, data: true, while: 'connected' },
+      { key, data: null },
+    ]);
+  });
+}
 
 const folder = mkdtempSync(join(tmpdir(), 'halod-compat-'));
 test.after.always(() => rmSync(folder, { recursive: true }));

@@ -7,12 +7,12 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { publisher } from '../../lib/client/index.js';
+import { type Client, connect, publisher } from '../../lib/client/index.js';
 import { VERSION } from '../../lib/node/version.js';
 import { ROOT } from '../architecture/sources.js';
 import { type Running, run, start } from '../cli/running.js';
 import { call, post } from '../node/running.js';
-import { ARCHIVES, readChannel, type StoredData, type StoredSet } from './stored.js';
+import { ARCHIVES, BOUND, readChannel, readState, type StoredData, type StoredSet } from './stored.js';
 
 interface StoringNode extends Running {
   readonly id: string;
@@ -22,7 +22,24 @@ interface StoringNode extends Running {
 const CONFIG = { cluster: 'fixture', preset: 'local', history: 1000, 'history-bytes': '2MiB', 'history-age': '2d' };
 const NAMES = ['room:1', '@alice', '@José/ünï', 'emoji 🎉 with spaces', 'a/b?c=d&e#f%2F', '__proto__', 'x'.repeat(255)];
 const VALUES = [null, false, -1.5, '', 'ünï 🎉 "quoted"\n', [1, [2]], { a: { b: null } }, 'long '.repeat(10_000)];
-const CHANNELS = [...NAMES, 'trimmed', 'numbered', 'named', 'deleted', 'cleared', 'ended'];
+const KEYED = ['keys', 'keys-beyond-history', 'keys-cleared', 'keys-ended'];
+const CHANNELS = [
+  ...NAMES,
+  ...KEYED,
+  'trimmed',
+  'numbered',
+  'named',
+  'deleted',
+  'cleared',
+  'reused',
+  'edited',
+  'ended',
+];
+const REPEATS = [
+  { message: { channel: 'reused', id: 'a', data: 'a third time' } },
+  { message: { channel: 'deleted', id: 'a', data: 'again' }, code: 'deleted' },
+  { message: { channel: 'keys-beyond-history', key: 'kept', data: 'other', ifAbsent: true }, code: 'exists' },
+];
 
 const commit = (): string => execFileSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: ROOT }).toString().trim();
 const archive = resolve(process.argv[2] ?? join(ARCHIVES, `${commit()}.tgz`));
@@ -30,6 +47,7 @@ if (existsSync(archive)) throw new Error(`${archive} exists, and the data of a r
 const folder = await mkdtemp(join(tmpdir(), 'halod-compat-'));
 const config = join(folder, 'config.json');
 const started: Running[] = [];
+const clients: Client[] = [];
 
 async function startNode(name: string, seed?: StoringNode): Promise<StoringNode> {
   const seeds = seed === undefined ? [] : ['--seed', seed.url];
@@ -49,32 +67,78 @@ async function succeed(request: ReturnType<typeof call>): Promise<void> {
   if (status !== 200) throw new Error(`the node answered ${status}: ${JSON.stringify(body)}`);
 }
 
+async function publishAt(node: StoringNode, messages: object[]): Promise<void> {
+  const { body } = await post(node, '/v1/publish', { messages });
+  const failed = body.error ?? body.results.find((result: object) => 'error' in result);
+  if (failed !== undefined) throw new Error(`the node answered ${JSON.stringify(failed)}`);
+}
+
+const remove = (node: StoringNode, path: string) => succeed(call(node, `/v1/history/${path}`, { method: 'DELETE' }));
+
+async function fillKeys(node: StoringNode): Promise<void> {
+  const publish = (...messages: object[]) => publishAt(node, messages);
+  for (const channel of KEYED) {
+    await publish(...NAMES.map((key, i) => ({ channel, key, data: VALUES[i + 1] })));
+    await publish(...['kept', 'changed', 'removed', 'deleted'].map((key) => ({ channel, key, id: key, data: 1 })));
+    await publish({ channel, key: 'changed', data: 2, as: 'alice' }, { channel, key: 'removed', data: null });
+    await publish({ channel, key: 'bytes', data: 'AAH/', encoding: 'base64', ifAbsent: true });
+    await remove(node, `${channel}/deleted`);
+  }
+  for (const from of [0, 550])
+    await publish(...Array.from({ length: 550 }, (_, i) => ({ channel: 'keys-beyond-history', data: from + i })));
+  await publish({ channel: 'keys-beyond-history', key: NAMES[0], data: null });
+  await remove(node, 'keys-cleared');
+  await publish({ channel: 'keys-cleared', key: 'after', id: 'kept', data: 3 });
+  await publish({ channel: 'keys-ended', data: 1, end: true });
+}
+
+async function fillEdits(node: StoringNode): Promise<void> {
+  const publish = (id: string, data: number, replaces?: string) =>
+    publishAt(node, [{ channel: 'edited', as: 'alice', id, data, replaces }]);
+  for (const id of ['twice', 'never', 'deleted']) await publish(id, 0);
+  for (const [i, replaces] of ['twice', 'deleted', 'twice'].entries()) await publish(`edit-${i}`, i + 1, replaces);
+  await remove(node, 'edited/deleted');
+}
+
+/** The client stays until the nodes have stopped. */
+async function bindKey(node: StoringNode): Promise<void> {
+  const client = connect(node.url, { user: BOUND.user });
+  clients.push(client);
+  await client.subscribe(BOUND.channel).set(BOUND.key, true, { while: 'connected' });
+}
+
 /** Publishes something of every kind that a node stores. */
 async function fill(node: StoringNode): Promise<void> {
-  const publish = (...messages: object[]) => succeed(post(node, '/v1/publish', { messages }));
+  const publish = (...messages: object[]) => publishAt(node, messages);
   for (const channel of NAMES) await publish(...VALUES.map((data, i) => ({ channel, data, id: `ï-${i}` })));
   for (const from of [0, 650])
     await publish(...Array.from({ length: 650 }, (_, i) => ({ channel: 'trimmed', data: from + i })));
-  for (const channel of ['deleted', 'cleared']) await publish(...['a', 'b'].map((id) => ({ channel, id, data: id })));
-  await succeed(call(node, '/v1/history/deleted/a', { method: 'DELETE' }));
-  await succeed(call(node, '/v1/history/cleared', { method: 'DELETE' }));
+  for (const channel of ['deleted', 'cleared', 'reused'])
+    await publish(...['a', 'b'].map((id) => ({ channel, id, data: id })));
+  for (const path of ['deleted/a', 'cleared', 'reused']) await remove(node, path);
+  await publish({ channel: 'reused', id: 'a', data: 'again' }, { channel: 'reused', id: 'c', data: 'new' });
   await publish({ channel: 'cleared', data: 'after' }, { channel: 'named', data: 1, as: 'alice' });
   await publish({ channel: 'ended', data: 1 }, { channel: 'ended', data: 2, end: true });
   await succeed(post(node, '/v1/revoke', { user: 'mallory' }));
   const numbering = publisher([node.url]);
   for (const data of ['text', new Uint8Array([0, 1, 255]), 3]) await numbering.publish('numbered', data);
   await numbering.close();
+  await fillKeys(node);
+  await fillEdits(node);
 }
 
 async function describe(nodes: readonly StoringNode[]): Promise<StoredSet> {
   const read = await Promise.all(CHANNELS.map(async (name) => ({ name, ...(await readChannel(nodes[0]!, name)) })));
+  const states = await Promise.all(KEYED.map(async (name) => [name, await readState(nodes[0]!, name)]));
   return {
     ids: nodes.map(({ id }) => id),
     channels: read.map(({ name, messages }) => ({ name, messages })),
     resume: read
       .filter(({ positions }) => positions.length > 1)
       .map(({ name, positions }) => ({ channel: name, position: positions[0]!, rest: positions.length - 1 })),
-    refuses: ['ended'],
+    refuses: ['ended', 'keys-ended'],
+    states: Object.fromEntries(states),
+    repeats: REPEATS,
   };
 }
 
@@ -85,6 +149,7 @@ async function makeSingle(backup: string): Promise<StoredSet> {
   await stop([first], 'SIGTERM');
   const node = await startNode('single');
   await succeed(post(node, '/v1/publish', { channel: NAMES[0], data: 'in a second log' }));
+  await bindKey(node);
   const set = await describe([node]);
   const { code, stderr } = await run(['backup', join(folder, backup), '--node', node.url]);
   if (code !== 0) throw new Error(stderr);
@@ -96,6 +161,7 @@ async function makeKilled(names: readonly string[]): Promise<StoredSet> {
   const nodes: StoringNode[] = [];
   for (const name of names) nodes.push(await startNode(name, nodes[0]));
   await fill(nodes[0]!);
+  await bindKey(nodes[0]!);
   const set = await describe(nodes);
   await stop(nodes, 'SIGKILL');
   return set;
@@ -115,5 +181,6 @@ try {
   console.log(`wrote ${archive}`);
 } finally {
   await stop(started, 'SIGKILL');
+  await Promise.all(clients.map((client) => client.close()));
   await rm(folder, { recursive: true });
 }

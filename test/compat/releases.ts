@@ -1,7 +1,7 @@
 /** The releases that users have, oldest first, and how to get one of them running. */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { ROOT } from '../architecture/sources.js';
@@ -11,13 +11,16 @@ export interface Release {
   readonly version: string;
   /** The format of its history on disk. */
   readonly format: number;
+  /** The version of its protocol between nodes; 0 for a release with an earlier handshake. */
+  readonly wire: number;
 }
 
 export const RELEASES: readonly Release[] = [
-  { commit: 'a4e7996', version: '0.1.0', format: 1 },
-  { commit: '18be9c52', version: '1.0.0-rc.1', format: 2 },
+  { commit: 'a4e7996', version: '0.1.0', format: 1, wire: 0 },
+  { commit: '18be9c52', version: '1.0.0-rc.1', format: 2, wire: 1 },
   // the only release that shares its version with another
-  { commit: '532e2758', version: '1.0.0-rc.1', format: 2 },
+  { commit: '532e2758', version: '1.0.0-rc.1', format: 2, wire: 1 },
+  { commit: '9ae78eb6', version: '1.0.0-rc.2', format: 3, wire: 2 },
 ];
 
 export const LAST_RELEASE = RELEASES.at(-1)!;
@@ -46,7 +49,10 @@ export async function buildRelease({ commit }: Release): Promise<string> {
     // up to 1.0.0-rc.1 the scripts were a part of lib
     const scripts = existsSync(join(folder, 'scripts')) ? 'scripts' : 'lib/build';
     for (const part of ['lib', scripts]) await compile(folder, part);
+    // the scripts read files of packages by their paths; the link must not stay, because it leads to a folder above it
+    await symlink(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
     await run(process.execPath, [`dist/${scripts}/assets.js`], { cwd: folder });
+    await rm(join(folder, 'node_modules'));
     await rename(folder, built).catch((error: unknown) => {
       // another test may have been faster
       if (!existsSync(built)) throw error;

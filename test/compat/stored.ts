@@ -19,10 +19,24 @@ import { ROOT } from '../architecture/sources.js';
 import { call, post } from '../node/running.js';
 
 export const ARCHIVES = join(ROOT, 'test/compat/data');
+/** A key with `while: 'connected'`, whose user was still there. Its channel is in no set, because a node removes the key. */
+export const BOUND = { channel: 'bound', key: 'online', user: 'ann' };
 
 /** A message of `GET /v1/history`, without the fields that depend on the reader or repeat others. */
 export type ExpectedMessage = Readonly<Record<string, unknown>>;
-const STORED_FIELDS = ['id', 'data', 'time', 'encoding', 'end', 'user'];
+const STORED_FIELDS = [
+  'id',
+  'data',
+  'time',
+  'encoding',
+  'end',
+  'user',
+  'key',
+  'while',
+  'replaces',
+  'edited',
+  'version',
+];
 
 /** What the nodes of one set said before they stopped. */
 export interface StoredSet {
@@ -32,6 +46,10 @@ export interface StoredSet {
   readonly resume: readonly { readonly channel: string; readonly position: string; readonly rest: number }[];
   /** Channels that have ended. */
   readonly refuses: readonly string[];
+  /** The values of each channel that has had keys. Releases before 1.0.0-rc.2 have neither this field nor the next. */
+  readonly states?: Readonly<Record<string, unknown>>;
+  /** Messages that store nothing when they are published again, with the error that they get, if any. */
+  readonly repeats?: readonly { readonly message: object; readonly code?: string }[];
 }
 
 export interface StoredData {
@@ -91,8 +109,17 @@ export async function readChannel(node: { readonly url: string }, channel: strin
   return { messages, positions: all.map((message) => message['position'] as string), gap };
 }
 
+export async function readState(node: { readonly url: string }, channel: string): Promise<unknown> {
+  const { state, base64 = [] } = (await call(node, `/v1/state/${channel}`)).body;
+  return { state, base64 };
+}
+
 export async function assertHolds(t: ExecutionContext, node: { readonly url: string }, set: StoredSet): Promise<void> {
   t.true(set.channels.length > 0 && set.resume.length > 0);
+  for (const { message, code } of set.repeats ?? [])
+    t.is((await post(node, '/v1/publish', message)).body.error?.code, code, JSON.stringify(message));
+  for (const [channel, state] of Object.entries(set.states ?? {}))
+    t.deepEqual(await readState(node, channel), state, channel);
   await Promise.all(
     set.channels.map(async ({ name, messages }) => {
       // as text, because `deepEqual` needs seconds for thousands of objects

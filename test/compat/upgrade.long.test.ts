@@ -12,6 +12,7 @@ import { VERSION } from '../../lib/node/version.js';
 import { call, post } from '../node/running.js';
 import { openTestbed, PATIENCE_MS } from '../process/started.js';
 import { SeededRandom } from '../sim/world-random.js';
+import { Boards } from './boards.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, LAST_RELEASE } from './releases.js';
 import { readChannel } from './stored.js';
@@ -99,23 +100,6 @@ async function assertEnded(t: ExecutionContext, { live }: TortureCluster, channe
   }
 }
 
-/** Upgraded nodes refuse what the others would misread, and find no keys in the channels of either. */
-async function assertKeysRefused(
-  t: ExecutionContext,
-  { live }: TortureCluster,
-  versions: Map<string, string>,
-  channels: string[],
-) {
-  for (const node of live.filter(({ name }) => versions.get(name) === VERSION)) {
-    for (const fields of [{ key: 'a' }, { key: 'a', keep: false }, { replaces: 'a0' }]) {
-      const { body } = await post(node, '/v1/publish', { channel: 'lobby', data: 1, ...fields });
-      t.is(body.error?.code, 'not-upgraded');
-    }
-    for (const channel of channels)
-      t.deepEqual((await call(node, `/v1/history/${channel}?after=state`)).body.messages, []);
-  }
-}
-
 /** On the same port, because readers without the library know only the first addresses. */
 function restart(cluster: TortureCluster, name: string, release?: string): Promise<unknown> {
   return cluster.start(name, ['--port', new URL(cluster.node(name).url).port], release);
@@ -164,6 +148,7 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   await cluster.untilAgreed(PATIENCE_MS);
   await startLoad(t, testbed);
   const staying = libraries.map(({ connect }, i) => new Watcher(t, connect(cluster.urls, { user: `u${i}` }), 'lobby'));
+  const boards = new Boards(t, libraries, cluster.urls);
   await untilAcked(testbed);
 
   const versions = new Map(NAMES.map((name) => [name, version]));
@@ -187,12 +172,13 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
     const channels = await Promise.all(cluster.live.map((owner) => channelOwnedBy(owner, `step${step}`)));
     await Promise.all([untilAcked(testbed), ...channels.map((channel) => useChannel(t, cluster, libraries, channel))]);
     ended.push(...channels);
-    if (step !== NAMES.length - 1) await assertKeysRefused(t, cluster, versions, channels);
     await assertEnded(t, cluster, ended);
     await untilAll(staying, 'those who stay are present', ({ present }) => present === staying.length);
     for (const node of cluster.live) await assertNoAlarm(t, node);
     t.log(`step ${step}: ${[...versions.values()].join(', ')}`);
   }
+  await boards.stop();
+  await boards.assertKept(cluster.urls);
   await assertNothingWentWrong(t, testbed);
   for (const { seen } of staying) t.deepEqual(seen, kept);
 
@@ -204,9 +190,5 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   await cluster.untilAgreed(PATIENCE_MS);
   t.deepEqual(await readRooms(), before);
   await assertEnded(t, cluster, ended);
-
-  // after the first key there is no way back
-  t.like(await post(cluster.live[0]!, '/v1/publish', { channel: 'lobby', data: 1, key: 'a' }), { status: 200 });
-  await cluster.drain('n1');
-  await t.throwsAsync(restart(cluster, 'n1', release));
+  await boards.assertKept(cluster.urls);
 });
