@@ -48,6 +48,7 @@ const TABLES = {
   CLIENT_LIMITS: 'client/core/limits.js',
   CLOSE: 'wire/errors.js',
   PUBLIC_LIMITS: 'wire/public-limits.js',
+  TIMEOUTS: 'wire/timeouts.js',
 };
 const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g');
 

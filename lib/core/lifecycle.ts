@@ -2,7 +2,9 @@
  * How a node joins, serves and leaves. It joins once it has copied the slots that it will hold. It leaves once other nodes have
  * copies of its slots and its clients have moved. The node announces each step itself, with a signed record.
  */
+
 import type { NodeId } from '../wire/ids.js';
+import { TIMEOUTS } from '../wire/timeouts.js';
 import type { DrainProgress, NodeState } from './api.js';
 import type { Handover, Unconfirmed } from './handover.js';
 import { isLive, type Member } from './membership/types.js';
@@ -20,10 +22,6 @@ export const LIFECYCLE_TIMES = {
   drainStepMs: 100,
   /** Entries younger than this need not be copied before a node leaves, because the node still sends them while it lingers. */
   recentMs: 1_000,
-  /** A node that has left lingers: it answers other nodes for this long, because some do not know yet that it left. */
-  lingerMs: 700,
-  /** It lingers up to this much longer if other nodes have not confirmed its entries yet. */
-  extraLingerMs: 4_000,
   /** After this time other nodes have heard that it left. */
   gossipMs: 200,
 } as const;
@@ -182,7 +180,8 @@ export class Lifecycle {
   }
 
   #linger(now: number): void {
-    const { lingerMs, extraLingerMs, gossipMs } = LIFECYCLE_TIMES;
+    const { lingerMs, extraLingerMs } = TIMEOUTS;
+    const { gossipMs } = LIFECYCLE_TIMES;
     const lingeredMs = now - this.#leftAt;
     const unconfirmed = this.#handover.offerUnconfirmed(now);
     const { entriesLeft, oldestMs, countedAt } = unconfirmed;

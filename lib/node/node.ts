@@ -9,9 +9,9 @@ import type { NodeOptions } from '../config/options.js';
 import type { NodePorts, NodeState } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { describeEvent } from '../core/events.js';
-import { LIFECYCLE_TIMES } from '../core/lifecycle.js';
 import type { Core } from '../core/node.js';
 import type { Generation, NodeId } from '../wire/ids.js';
+import { TIMEOUTS } from '../wire/timeouts.js';
 import { AppCalls } from './app/calls.js';
 import { Unreached } from './app/unreached.js';
 import { Webhooks } from './app/webhooks.js';
@@ -60,7 +60,7 @@ const GENERATION_CHECK_MS = 10_000;
 /** A node that is still waiting for other nodes this long after its start emits a warning. */
 const SLOW_START_MS = 5_000;
 /** A drain is aborted if it takes this much longer than `--drain-timeout`. The core gives up and warns about a second earlier. */
-const DRAIN_GRACE_MS = LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs + 1_000;
+const DRAIN_GRACE_MS = TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs + 1_000;
 
 export class Node extends AppCalls {
   readonly options: NodeOptions;

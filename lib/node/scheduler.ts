@@ -2,11 +2,11 @@
  * Calls the core at the right times: `tick` when the core's timer is due, and `flush` once at the end of each turn of the event
  * loop that requested it. It also detects that the process was suspended or blocked for long.
  */
+
 import type { Slices, Work } from '../core/slices.js';
+import { TIMEOUTS } from '../wire/timeouts.js';
 
 const STALL_CHECK_INTERVAL_MS = 1_000;
-/** After a longer stall all connections are cut, because a publish waiting in one must not be stored long after it timed out. */
-const STALL_MAX_MS = 30_000;
 
 export class Scheduler {
   /** Flushes the core, and returns the time at which the core's timer is due. */
@@ -86,13 +86,13 @@ export class Scheduler {
   }
 
   /**
-   * Returns true, once, after a stall of more than `STALL_MAX_MS`; then ignore the input. Call it before handling any, because
+   * Returns true, once, after a stall of more than `TIMEOUTS.stallMaxMs`; then ignore the input. Call it before handling any, because
    * after a suspension sockets are read before timers run.
    */
   checkStall(): boolean {
     const now = this.now();
     const stalledMs = now - this.#lastRunAt - STALL_CHECK_INTERVAL_MS;
-    if (!this.#running || stalledMs <= STALL_MAX_MS) return false;
+    if (!this.#running || stalledMs <= TIMEOUTS.stallMaxMs) return false;
     this.#lastRunAt = now;
     this.#onStall(stalledMs);
     return true;

@@ -45,8 +45,6 @@ export const LIMITS = {
   secretsMax: 4,
 
   // what apps decide (`authenticate`, `authorize`, `--auth-url`)
-  /** Time within which the app must say who a client is, or what it may do. */
-  appAnswerMs: 10_000,
   /** Unanswered requests to `--auth-url`. */
   authCallsMax: 1_000,
   /** Those of them that ask who a client is, for clients from one IP address. */
@@ -75,8 +73,6 @@ export const LIMITS = {
   /** Users in one report to the owner of a channel. */
   presenceReportUsers: 1_000,
 
-  /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
-  unreachedAfterMs: 5_000,
   /** Events in one request to `--events-url`. */
   webhookEventsPerRequestMax: 100,
   /** Events that the app has refused, and that wait to be offered again. */

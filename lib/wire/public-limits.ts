@@ -13,10 +13,6 @@ export const PUBLIC_LIMITS = {
   channelsPerSession: 128,
   /** Channels in one stream or long-poll over HTTP. */
   channelsPerStream: 16,
-  /** Time between two pings. */
-  clientPingMs: 25_000,
-  /** Time within which a ping must be answered. */
-  clientPongMs: 10_000,
   /** Messages in one answer to a request for history. */
   historyMessagesMax: 1_000,
   positionBytesMax: 8 * KiB,

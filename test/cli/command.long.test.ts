@@ -1,4 +1,5 @@
 /** The `halod` command, run as a process. */
+
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
@@ -8,8 +9,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
-import { ROUTING_LIMITS } from '../../lib/core/routing/publish-router.js';
 import { createNode } from '../../lib/index.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { run, start } from './running.js';
 
 const COMMANDS = [
@@ -391,7 +392,7 @@ test('if one node of a cluster cannot start, the command ends with its exit code
 });
 
 test('a command waits for an answer for longer than a node retries a publish', (t) => {
-  t.true(REQUEST_TIMEOUT_MS > ROUTING_LIMITS.deadlineMs);
+  t.true(REQUEST_TIMEOUT_MS > TIMEOUTS.routeMs);
 });
 
 test('top prints a line of JSON per refresh, with the rates of each node', async (t) => {

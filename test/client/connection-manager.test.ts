@@ -1,8 +1,9 @@
 /** How a client connects, follows redirects, backs off, and moves to another node. */
+
 import test from 'ava';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../lib/wire/errors.js';
-import { PUBLIC_LIMITS } from '../../lib/wire/public-limits.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { L1, message, ScriptedClient } from './script.js';
 
 const FALLBACKS = ['http://b', 'http://c'];
@@ -142,13 +143,13 @@ test('tries all addresses in turn, with waits that grow up to the cap', (t) => {
 test('abandons a connection that does not open, or whose `connect` gets no answer', (t) => {
   const s = new ScriptedClient({ urls: ['http://a', 'http://b'] }).start();
   const first = s.newestConnection;
-  s.advance(CLIENT_LIMITS.openMs);
+  s.advance(TIMEOUTS.openMs);
   t.is(first.closedWith, CLOSE.timeout);
   s.advance(RECONNECT_MS);
   const second = s.newestConnection;
   t.not(second.url, first.url);
   s.core.onOpen(second.id, s.now);
-  s.advance(CLIENT_LIMITS.connectMs - 1);
+  s.advance(TIMEOUTS.connectMs - 1);
   t.is(second.closedWith, undefined, 'a busy node may keep new clients waiting');
   s.advance(1);
   t.is(second.closedWith, CLOSE.timeout);
@@ -162,7 +163,7 @@ test('pings a silent node, and leaves it if there is no answer', (t) => {
   s.receive(connection, { type: 'pong' });
   s.advance(25_000);
   t.is(s.takeSent(connection, 'ping').length, 1);
-  s.advance(PUBLIC_LIMITS.clientPongMs - 1);
+  s.advance(TIMEOUTS.clientPongMs - 1);
   t.is(connection.closedWith, undefined);
   s.advance(1);
   t.is(connection.closedWith, CLOSE.timeout);
@@ -174,7 +175,7 @@ test('leaves a silent node sooner while a publish waits for its answer', (t) => 
   const connection = s.accept();
   s.publish('room', '1');
   s.flush();
-  s.advance(CLIENT_LIMITS.suspectMs + CLIENT_LIMITS.suspectGraceMs);
+  s.advance(TIMEOUTS.suspectMs + TIMEOUTS.suspectGraceMs);
   t.is(connection.closedWith, CLOSE.timeout);
   s.advance(RECONNECT_MS);
   t.not(s.newestConnection.url, connection.url);

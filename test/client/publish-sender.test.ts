@@ -1,16 +1,17 @@
 /** A publish ends as stored, refused or unknown. A publisher's sequence number never refers to two messages. */
+
 import test from 'ava';
-import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import type { ClientMessageOf, PublishItem, PublishOutcome } from '../../lib/wire/client.js';
 import { plainError } from '../../lib/wire/error-meanings.js';
 import type { ErrorCode } from '../../lib/wire/errors.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { ScriptedClient, type ScriptedConnection } from './script.js';
 
 type Frame = ClientMessageOf<'publish'>;
 
 /** After this time every publish has passed its deadline. */
-const PAST_DEADLINE_MS = CLIENT_LIMITS.publishDeadlineMs + 1_000;
+const PAST_DEADLINE_MS = TIMEOUTS.publishDeadlineMs + 1_000;
 
 // for `answer`: what the node reports about one message
 const stored = (item: PublishItem): PublishOutcome => ({
@@ -323,7 +324,7 @@ test('a query without an answer fails at its deadline', (t) => {
   const s = new ScriptedClient().start();
   const answers: unknown[] = [];
   s.core.query({ type: 'presence', channel: 'a' }, (value) => answers.push(value), s.now);
-  s.advance(CLIENT_LIMITS.queryMs + 1_000);
+  s.advance(TIMEOUTS.queryMs + 1_000);
   t.like(answers, [{ error: { code: 'timeout' } }]);
 });
 

@@ -1,4 +1,5 @@
 /** The publisher's core, driven by a script: it sends to the owner, or to any node if it cannot reach the owner. */
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import test from 'ava';
@@ -8,6 +9,7 @@ import { publisher } from '../../lib/client/index.js';
 import type { ClientMessage, ClientMessageOf, PublishOutcome } from '../../lib/wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/wire/errors.js';
 import { slotOf } from '../../lib/wire/slot.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { seededRandom } from './script.js';
 
 type Frame = ClientMessageOf<'publish'>;
@@ -224,7 +226,7 @@ test('if an owner stays silent, its connection is closed, and its unanswered pub
   s.accept('http://a');
   s.publish('room');
   const silent = s.accept('http://b');
-  s.advance(CLIENT_LIMITS.suspectMs + CLIENT_LIMITS.suspectGraceMs + 100);
+  s.advance(TIMEOUTS.suspectMs + TIMEOUTS.suspectGraceMs + 100);
   t.true(silent.closed);
   t.is(s.framesTo('http://a').length, 1);
 });

@@ -2,6 +2,7 @@
  * The tables of the manual that repeat the code. In a page, such a table follows the line `<!-- npm run docs: NAME -->`.
  * Where a table has a column that the code does not know, that column is written in the page and kept.
  */
+
 import type { OptionSpec } from '../../lib/config/kinds.js';
 import { OPTIONS } from '../../lib/config/options.js';
 import { formatBytes, formatDuration } from '../../lib/config/values.js';
@@ -9,6 +10,7 @@ import { createNode } from '../../lib/index.js';
 import { ERROR_MEANINGS } from '../../lib/wire/error-meanings.js';
 import { CLOSE, ERRORS, type ErrorCode } from '../../lib/wire/errors.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
 type Row = readonly string[];
 /** Gets the rows that the page has now and the word after the table's name, and returns the rows that it should have. */
@@ -78,7 +80,7 @@ function defaultOf(spec: OptionSpec): string {
 }
 
 function limitOf(name: string): string {
-  const value = (LIMITS as Readonly<Record<string, number>>)[name];
+  const value = ({ ...LIMITS, ...TIMEOUTS } as Readonly<Record<string, number>>)[name];
   if (value === undefined) throw new Error(`LIMITS has no ${name}`);
   if (name.endsWith('Ms')) return formatDuration(value);
   if (!name.includes('Bytes')) return value.toLocaleString('en');

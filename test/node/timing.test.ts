@@ -1,4 +1,5 @@
 /** Small parts of a node: pings, the expiry of tokens, random numbers, log and scheduler. */
+
 import test from 'ava';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import { Slices } from '../../lib/core/slices.js';
@@ -7,9 +8,9 @@ import { CryptoRandom } from '../../lib/node/random.js';
 import { Scheduler } from '../../lib/node/scheduler.js';
 import { Pinger } from '../../lib/node/transports/pinger.js';
 import { TokenExpiry } from '../../lib/node/transports/token-expiry.js';
-import { LIMITS } from '../../lib/wire/limits.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
-const TICKS_PER_ROUND = LIMITS.clientPingMs / 1_000;
+const TICKS_PER_ROUND = TIMEOUTS.clientPingMs / 1_000;
 
 class FakeConnection {
   alive = true;

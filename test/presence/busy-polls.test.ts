@@ -1,14 +1,15 @@
 /** Readers of a channel so busy that each of their long-polls finds missed messages. */
+
 import test from 'ava';
-import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import { LongPoll } from '../../lib/core/session/long-poll.js';
 import { StreamPositions } from '../../lib/core/session/stream-positions.js';
 import type { ErrorBody } from '../../lib/wire/errors.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 
 const GAP_MS = 100;
-const POLLS = (3 * PRESENCE_TIMES.goneMs) / GAP_MS;
+const POLLS = (3 * TIMEOUTS.goneMs) / GAP_MS;
 
 /** Runs one poll that has a message to find. Returns how many it has found. @throws if it fails or waits */
 function poll(cluster: TestCluster, node: TestNode, user: string, positions: StreamPositions): number {
@@ -48,7 +49,7 @@ for (const { user, comes, goes } of [
     cluster.startAll(3, { sessionsPerSecond: 0.1 });
     const events: string[] = [];
     for (const { core } of cluster.nodes) core.observePresence(({ type }) => void events.push(type), cluster.now);
-    cluster.run(2 * PRESENCE_TIMES.goneMs);
+    cluster.run(2 * TIMEOUTS.goneMs);
     const home = cluster.nodes.find(({ core }) => core.homeOf(user === '' ? 'room' : `@${user}`).self)!;
     const positions = new StreamPositions(user === '' ? ['room'] : ['room', `@${user}`]);
     for (let i = 0; i < POLLS; i++) {
@@ -57,7 +58,7 @@ for (const { user, comes, goes } of [
       t.is(poll(cluster, home, user, positions), 1);
     }
     t.deepEqual(events.splice(0).sort(), comes);
-    cluster.run(2 * PRESENCE_TIMES.goneMs);
+    cluster.run(2 * TIMEOUTS.goneMs);
     t.deepEqual(events.sort(), goes);
   });
 }

@@ -1,4 +1,5 @@
 /** The users of a channel, as its clients receive them: a list, and then the changes. */
+
 import test, { type ExecutionContext } from 'ava';
 import type { PresenceRequest } from '../../lib/wire/client.js';
 import { LIMITS } from '../../lib/wire/limits.js';
@@ -14,7 +15,7 @@ function enter(cluster: TestCluster, node: TestNode, user: string, presence?: Pr
   return client;
 }
 
-/** Ends the connection. The user counts as gone 2 s later (`PRESENCE_TIMES.goneMs`) unless another connection follows. */
+/** Ends the connection. The user counts as gone 2 s later (`TIMEOUTS.goneMs`) unless another connection follows. */
 function leave(cluster: TestCluster, client: Connected): void {
   client.session.onClosed(cluster.now);
 }

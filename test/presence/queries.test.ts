@@ -1,7 +1,9 @@
 /** A node that cannot know who reads a channel says so, and never answers "nobody" instead. */
+
 import test from 'ava';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import type { PresenceResult } from '../../lib/core/presence/types.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 
 /** Alice reads the room at the first node. */
@@ -20,7 +22,7 @@ function ask(cluster: TestCluster, node: TestNode, meanwhile = (): void => undef
   session.onMessage({ type: 'presence', ref: 1, channel: 'room' }, cluster.now);
   meanwhile();
   const answer = () => sink.ofType('presence')[0]?.users.join() ?? sink.ofType('error')[0]?.error.code;
-  cluster.runUntil(() => answer() !== undefined, PRESENCE_TIMES.queryMs + 1_000);
+  cluster.runUntil(() => answer() !== undefined, TIMEOUTS.readMs + 1_000);
   return answer()!;
 }
 
@@ -42,7 +44,7 @@ for (const [isAnswered, users] of [
     session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
     session.onClosed(cluster.now, isAnswered);
     for (const node of cluster.nodes) t.is(ask(cluster, node), users);
-    cluster.run(PRESENCE_TIMES.goneMs);
+    cluster.run(TIMEOUTS.goneMs);
     for (const node of cluster.nodes) t.is(ask(cluster, node), 'alice');
   });
 }

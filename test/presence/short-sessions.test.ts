@@ -1,8 +1,10 @@
 /** Users who read by long-poll, and so are present only through a series of short sessions, while nodes join and drain. */
+
 import test, { type ExecutionContext } from 'ava';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import type { PresenceEvent } from '../../lib/core/presence/types.js';
 import type { Session } from '../../lib/core/session/session.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { TestCluster, type TestNode } from '../core/cluster.js';
 import { SeededRandom } from '../sim/world-random.js';
 
@@ -69,7 +71,7 @@ class PolledCluster {
 
   stopPolling(): void {
     this.#isPolling = false;
-    this.run(2 * PRESENCE_TIMES.goneMs);
+    this.run(2 * TIMEOUTS.goneMs);
   }
 
   /** Returns the events since the last call. */

@@ -1,4 +1,5 @@
 /** How a node forwards a publish to the owner of its channel, and returns the answer. */
+
 import test from 'ava';
 import { PublishRouter, ROUTING_LIMITS } from '../../lib/core/routing/publish-router.js';
 import type { AppendResult, EntryRequest } from '../../lib/core/types.js';
@@ -7,12 +8,14 @@ import type { NewMessage } from '../../lib/wire/entry.js';
 import { newEntry, readForwarded } from '../../lib/wire/entry-bytes.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { encodeForwards } from '../wire/forwards-of.js';
 
 const ME = 'me' as NodeId;
 const B = 'b' as NodeId;
 const C = 'c' as NodeId;
-const { deadlineMs, retryMs } = ROUTING_LIMITS;
+const { retryMs } = ROUTING_LIMITS;
+const deadlineMs = TIMEOUTS.routeMs;
 
 interface Sent {
   readonly to: NodeId;

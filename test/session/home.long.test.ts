@@ -1,9 +1,11 @@
 /** Clients move to their home nodes, and retry moves that fail. The real cores of client and node run in the simulator. */
+
 import test, { type ExecutionContext } from 'ava';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { MOVE_TIMES } from '../../lib/core/session/session-moves.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { ScriptedClient } from '../client/script.js';
 import { ClientProgram } from '../sim/delivery/client-program.js';
 import { DeliveryNodeProgram } from '../sim/delivery/node-program.js';
@@ -115,7 +117,7 @@ test('a client whose first move fails is asked to move again, and reaches its ho
     cluster.run(6_000);
     t.true(cluster.misplaced.length > 0, 'the new node is the home of some clients');
     // after the deadline, the old node needs up to two rounds to ask the new one again whether clients may move there
-    cluster.allHomeWithin(t, MOVE_TIMES.deadlineMs + 2 * MOVE_TIMES.roundMs + CONNECT_MS);
+    cluster.allHomeWithin(t, TIMEOUTS.moveMs + 2 * MOVE_TIMES.roundMs + CONNECT_MS);
   }
 });
 
@@ -132,7 +134,7 @@ test('a client that could not reach its new home for a minute stays, and is aske
   t.deepEqual(cluster.misplaced, []);
   cluster.world.start(NEW_NODE);
   cluster.run(5_000);
-  cluster.allHomeWithin(t, MOVE_TIMES.deadlineMs + CONNECT_MS);
+  cluster.allHomeWithin(t, TIMEOUTS.moveMs + CONNECT_MS);
 });
 
 test('a relayed client that fails to reach its home node tries again later by itself', (t) => {
@@ -161,7 +163,7 @@ test('a relayed client that fails to reach its home node tries again later by it
     // relayed clients try their home again after 10 to 20 s, so most of these attempts fail
     cutFromClients(cluster, victim, 14_000);
     cluster.run(14_000);
-    cluster.allHomeWithin(t, 2 * CLIENT_LIMITS.retryHomeMs + MOVE_TIMES.deadlineMs + CONNECT_MS);
+    cluster.allHomeWithin(t, 2 * CLIENT_LIMITS.retryHomeMs + TIMEOUTS.moveMs + CONNECT_MS);
   }
   t.log(`${relayed} were relayed`);
   t.true(relayed > 0, 'no client was relayed, so this test shows nothing');

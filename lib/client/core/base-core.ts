@@ -2,8 +2,10 @@
  * What the pure cores of the client and of the publisher do alike: they open connections, greet the node with their token, ping
  * it, give it up if it is silent, and publish. They differ in where they connect, and in which connection a publish takes.
  */
+
 import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
@@ -26,7 +28,7 @@ export abstract class BaseCore {
     this.#name = name;
     this.#ports = ports;
     this.token = new Token(options, ports);
-    this.sender = new PublishSender(ports, options.publishDeadlineMs ?? CLIENT_LIMITS.publishDeadlineMs, limits);
+    this.sender = new PublishSender(ports, options.publishDeadlineMs ?? TIMEOUTS.publishDeadlineMs, limits);
   }
 
   abstract start(now: number): void;

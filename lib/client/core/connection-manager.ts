@@ -2,8 +2,10 @@
  * Decides which connections the client has: follows redirects, backs off, and moves to another node by opening the new connection
  * before it closes the old one. There are at most two at a time: `main` and, during a move, `next`.
  */
+
 import type { ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody } from '../../wire/errors.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { BaseCore } from './base-core.js';
 import { type Connection, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
@@ -244,7 +246,7 @@ export class ConnectionManager {
       url,
       relay,
       at: now,
-      deadlineAt: now + CLIENT_LIMITS.connectMs,
+      deadlineAt: now + TIMEOUTS.connectMs,
     };
   }
 
@@ -275,7 +277,7 @@ export class ConnectionManager {
     this.#plannedMove = null;
     if (c.relay && !this.#relay) {
       const at = now + CLIENT_LIMITS.retryHomeMs * (1 + this.#ports.random.next());
-      const deadlineAt = at + CLIENT_LIMITS.connectMs;
+      const deadlineAt = at + TIMEOUTS.connectMs;
       this.#plannedMove = { reason: 'looking for the owner', url: c.url, relay: false, at, deadlineAt };
     }
     this.#setState({ state: 'connected', reason, url: c.nodeUrl, node: c.node });

@@ -1,7 +1,8 @@
 /** One connection of a client or publisher: its phases, when to ping it, and how to react when it is closed. */
+
 import type { ClientMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, ERRORS, type ErrorCode } from '../../wire/errors.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionPorts } from './ports.js';
 import type { ChannelReader } from './reader.js';
@@ -82,7 +83,7 @@ export class Connection {
   }
 
   onOpen(now: number): void {
-    if (now - this.phaseAt < CLIENT_LIMITS.openMs / 2) this.timeouts = 0;
+    if (now - this.phaseAt < TIMEOUTS.openMs / 2) this.timeouts = 0;
     this.phase = 'greeting';
     this.phaseAt = now;
     this.heardAt = now;
@@ -108,14 +109,14 @@ export class Connection {
    * a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
    */
   dueAt(waitingSince = NEVER): number {
-    if (this.phase === 'greeting') return this.phaseAt + CLIENT_LIMITS.connectMs;
+    if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
     if (this.phase === 'opening')
-      return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, CLIENT_LIMITS.openMs * 1.5 ** this.timeouts);
+      return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, TIMEOUTS.openMs * 1.5 ** this.timeouts);
     const silentAt = this.heardAt + this.#pingMs;
-    const suspectAt = Math.max(waitingSince, this.heardAt) + CLIENT_LIMITS.suspectMs;
+    const suspectAt = Math.max(waitingSince, this.heardAt) + TIMEOUTS.suspectMs;
     if (!this.isPingPending) return Math.min(silentAt, suspectAt);
-    const graceEndsAt = this.#pingedAt + CLIENT_LIMITS.suspectGraceMs;
-    return Math.min(silentAt + PUBLIC_LIMITS.clientPongMs, Math.max(suspectAt, graceEndsAt));
+    const graceEndsAt = this.#pingedAt + TIMEOUTS.suspectGraceMs;
+    return Math.min(silentAt + TIMEOUTS.clientPongMs, Math.max(suspectAt, graceEndsAt));
   }
 
   /** Returns false if the node still owes an answer, to the handshake or to the last ping. */

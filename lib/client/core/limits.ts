@@ -1,4 +1,4 @@
-/** The limits and timeouts of the client library. docs/client-rules.md quotes them. */
+/** The limits of the client library, and the times that concern only it (see wire/timeouts.ts). docs/client-rules.md quotes them. */
 
 /** The time of an event that is not scheduled. */
 export const NEVER = Number.POSITIVE_INFINITY;
@@ -21,22 +21,12 @@ export const CLIENT_LIMITS = {
   backoffCapMs: 10_000,
   /** When a connection that lasted this long is lost, the backoff starts again from its base. */
   stableMs: 5_000,
-  /** Time to open a socket at first: longer than most handshakes, but short enough for a waiting user. */
-  openMs: 5_000,
-  /** After each attempt that has timed out, the next one gets half as much time again, up to this. */
+  /** After each attempt to open a socket that has timed out, the next one gets half as much time again, up to this. */
   openMsMax: 60_000,
   /** If the platform doubts a connection, and it does not answer a ping within this time, a new one is opened beside it. */
   doubtMs: 400,
-  /** Maximum time from an open socket to `connected`. It is long, because nodes keep clients waiting if many connect at once. */
-  connectMs: 30_000,
-  /** A node that refused or broke a connection is skipped for this long, even if other nodes redirect to it. */
-  avoidNodeMs: 10_000,
   /** If a node relays because the home was unreachable, the client tries the home again after one to two times this long. */
   retryHomeMs: 10_000,
-  /** With unanswered publishes, a connection that has been silent for this long is pinged. */
-  suspectMs: 2_000,
-  /** If it does not answer that ping within this time, it counts as lost. */
-  suspectGraceMs: 3_000,
   /** Attempts with a new token before giving up. */
   tokenTriesMax: 3,
   /**
@@ -64,10 +54,6 @@ export const CLIENT_LIMITS = {
   // publishing
   /** Publishes of one channel that may be in flight. */
   windowPerChannel: 32,
-  /** A publish without a result after this time ends with an error. */
-  publishDeadlineMs: 30_000,
-  /** Without an answer after this time the publish is sent again. Nodes answer within 10 s. */
-  answerMs: 12_000,
   /** Messages in one frame. A node answers a frame as a whole, so this limits how many messages one slow channel can delay. */
   frameMessagesMax: 128,
   /** A character takes at most three bytes, and a node accepts frames of 1 MiB. */
@@ -85,8 +71,6 @@ export const CLIENT_LIMITS = {
   // queries (history, presence)
   /** Maximum unanswered queries. Any more are refused. */
   queriesMax: 256,
-  /** A query without an answer after this time fails. */
-  queryMs: 10_000,
 
   // catching up
   /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */

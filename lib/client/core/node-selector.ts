@@ -2,6 +2,7 @@
  * Decides where a client connects next, and when: first to the nodes that its previous node recommended, then to the configured
  * addresses in turn.
  */
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { backoffMs } from './backoff.js';
 import { CLIENT_LIMITS } from './limits.js';
 import type { ClientRandom, ConnectionOptions } from './ports.js';
@@ -72,7 +73,7 @@ export class NodeSelector {
 
   avoid(url: string, now: number): void {
     for (const [other, until] of this.#avoidedUntil) if (until <= now) this.#avoidedUntil.delete(other);
-    this.#avoidedUntil.set(url, now + CLIENT_LIMITS.avoidNodeMs);
+    this.#avoidedUntil.set(url, now + TIMEOUTS.avoidNodeMs);
   }
 
   /** Failures in the previous network say nothing about this one. */

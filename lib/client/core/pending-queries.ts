@@ -2,9 +2,11 @@
  * Unanswered queries for history and presence. If the connection is lost, they are sent again on the next one, until their
  * deadline.
  */
+
 import type { ClientMessageOf, ServerMessageOf } from '../../wire/client.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { HistoryOptions } from '../../wire/queries.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionId, ConnectionPorts } from './ports.js';
 
@@ -42,7 +44,7 @@ export class PendingQueries {
         error: new HalodError('overloaded', 'too many unanswered queries').toBody(),
       });
     }
-    const deadlineAt = now + CLIENT_LIMITS.queryMs;
+    const deadlineAt = now + TIMEOUTS.queryMs;
     this.#queries.set(query.ref, { query, done, deadlineAt, conn, retryAt: NEVER });
     if (conn !== null) this.#ports.send(conn, query);
   }

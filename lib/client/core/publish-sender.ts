@@ -3,9 +3,11 @@
  * retry has the same (publisher, seq, id), through whichever node. Each publish ends in exactly one way: stored, refused, or
  * `unknown`.
  */
+
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import { ceilingMs } from '../../wire/retry.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Connection } from './connection.js';
 import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
@@ -329,7 +331,7 @@ export class PublishSender {
     this.#sweepAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
     while (this.#ephemerals[0] !== undefined && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
     for (const frame of this.#frames.values()) {
-      if (now < frame.sentAt + CLIENT_LIMITS.answerMs) break;
+      if (now < frame.sentAt + TIMEOUTS.answerMs) break;
       this.#abandon(frame, now);
     }
     for (const queue of this.#queues.values()) {

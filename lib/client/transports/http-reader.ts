@@ -2,11 +2,13 @@
  * Reads all channels of a client with one request at a time: a stream of server-sent events, or one long-poll after another.
  * After a change, a new request continues from the channels' positions, and the client's core drops what arrives twice.
  */
+
 import { isStartWord } from '../../wire/after.js';
 import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY } from '../../wire/errors.js';
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { formatStreamPosition } from '../../wire/stream-position.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, decodeFrame } from './json.js';
 import { messagesOf, type PollAnswer, positionAt } from './poll-answer.js';
@@ -45,17 +47,12 @@ interface Wanted {
 
 type Batch = readonly (readonly [string, Wanted])[];
 
-/** How long the node holds a poll while there are no messages. */
-const POLL_WAIT_MS = 25_000;
-/** The same if the channels take several polls, which may occupy all connections of a browser. */
+/** How long the node holds a poll if the channels take several polls, which may occupy all connections of a browser. */
 const SHARED_WAIT_MS = 1_000;
-/** A client that may not keep a request open polls this briefly, and then pauses. It stays in presence, which allows 2 s. */
+/** A client that may not keep a request open polls this briefly, and then pauses. */
 const BRIEF_WAIT_MS = 150;
-const PAUSE_MS = 600;
 /** If the first bytes of a stream take longer, a proxy may be holding them back, so the client polls instead. */
 const FIRST_BYTES_MS = 5_000;
-/** The node sends something every 25 s. */
-const SILENCE_MAX_MS = 60_000;
 /** Half of what nginx accepts. */
 const URL_CHARS_MAX = 4_000;
 /** Nodes of earlier releases refuse to read with POST, and so may a proxy. It is tried again after this time. */
@@ -81,7 +78,7 @@ export class HttpReader {
   }
 
   get isSilent(): boolean {
-    return this.#wanted.size > 0 && performance.now() - this.#heardAt > SILENCE_MAX_MS;
+    return this.#wanted.size > 0 && performance.now() - this.#heardAt > TIMEOUTS.requestSilenceMs;
   }
 
   isUnanswered(channel: string): boolean {
@@ -132,11 +129,11 @@ export class HttpReader {
         this.#closeStreams();
         // changes do not interrupt a brief poll, so that messages arrive however often there is one
         const isBrief: boolean = wasInterrupted || !mayHold;
-        const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : POLL_WAIT_MS;
+        const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
         const polls = Promise.all(batches.map((batch) => this.#poll(batch, waitMs, isBrief ? undefined : signal)));
         const counts = await polls.catch((error) => (signal.aborted && !isBrief ? [] : Promise.reject(error)));
         wasInterrupted = signal.aborted;
-        if (!mayHold && !counts.some(Boolean)) await pause(signal, PAUSE_MS);
+        if (!mayHold && !counts.some(Boolean)) await pause(signal, TIMEOUTS.pollPauseMs);
       }
     }
   }
@@ -248,7 +245,7 @@ export class HttpReader {
     if (concernsChannel && batch.length > 1) {
       // find out which channels are refused; if none is by itself, the pause keeps the requests from racing
       for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);
-      await pause(this.#round.signal, PAUSE_MS);
+      await pause(this.#round.signal, TIMEOUTS.pollPauseMs);
     } else if (concernsChannel && channel !== this.#host.ownChannel) {
       this.#deliver({ type: 'error', channel, error }, new Map(batch), false);
     } else this.#host.fail(closeCode, error.message);

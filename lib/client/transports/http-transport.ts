@@ -6,8 +6,8 @@
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSED_ABNORMALLY } from '../../wire/errors.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
-import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { targetOf } from '../../wire/queries.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, encodeItems } from './json.js';
@@ -181,7 +181,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
     const { user, next = [], spreadMs = 0, keys } = (await response.json()) as Hello;
     this.#user = user;
     // an SSE stream later sends a `connected` with the name of the node
-    const node = { node: '', url: this.#url, iteration: '', pingMs: PUBLIC_LIMITS.clientPingMs, ...(keys && { keys }) };
+    const node = { node: '', url: this.#url, iteration: '', pingMs: TIMEOUTS.clientPingMs, ...(keys && { keys }) };
     this.#deliverLater({ type: 'connected', ...node, user, next, spreadMs });
     if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;

@@ -2,8 +2,10 @@
  * Chooses the first transport that works: WebSocket, then SSE, then long-poll. Those that failed are then skipped for a while.
  * If one that has worked before in this client fails, the client keeps it and tries the next URL.
  */
+
 import type { ClientMessage } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Platform } from '../platform.js';
 import type {
   LoadTransport,
@@ -14,8 +16,6 @@ import type {
 } from './transport.js';
 import { loadWebSocket } from './websocket.js';
 
-/** If a transport has not opened within this time, the next one is tried beside it, because it may only be slow. */
-const HEAD_START_MS = 3_000;
 /** How long a failed transport is skipped. */
 const FAILED_SKIP_MS = 300_000;
 
@@ -106,7 +106,7 @@ class FallbackConnection implements TransportConnection {
     const candidate = this.#untried.shift()!;
     this.#attempts.set(candidate, undefined);
     if (candidate.hasWorked) this.#untried.length = 0;
-    if (this.#untried.length > 0) this.#timer = setTimeout(() => void this.#tryNext(), HEAD_START_MS);
+    if (this.#untried.length > 0) this.#timer = setTimeout(() => void this.#tryNext(), TIMEOUTS.headStartMs);
     try {
       const open = await candidate.load();
       if (!this.#attempts.has(candidate)) return;

@@ -2,6 +2,7 @@
  * Options of the channels, with their defaults. All times are in ms of the node's own monotonic clock, except for the age of
  * messages, which is measured in the cluster's time (../clock.ts).
  */
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { matches } from '../pattern.js';
 
 export interface HistoryLimits {
@@ -92,11 +93,11 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   takeoverTimeoutMs: 800,
   deferMs: 20,
   hedgeMs: 150,
-  ackTimeoutMs: 5_000,
+  ackTimeoutMs: TIMEOUTS.commitMs,
   syncIntervalMs: 10_000,
   extraCopyMs: 10_000,
-  publisherTtlMs: 15 * 60_000,
-  idTtlMs: 2 * 60_000,
+  publisherTtlMs: TIMEOUTS.publisherTtlMs,
+  idTtlMs: TIMEOUTS.idTtlMs,
   lostLogSearchMs: 10_000,
   emptyChannelTtlMs: 24 * 3_600_000,
 };

@@ -1,4 +1,5 @@
 /** Answers queries for the history of channels, here or through the owner. A query without an answer fails at its deadline. */
+
 import { parseAfter, parseBefore, parseState } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
 import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
@@ -7,13 +8,13 @@ import type { NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { EMPTY_POSITION, formatPosition, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { HistoryResult, QueryOptions, ResultCallback } from '../api.js';
 import { type Entry, positionAfter } from '../types.js';
 import type { LocalReads, ReadResult } from './local-reads.js';
 import type { RemoteReads } from './remote-reads.js';
 
 export const QUERY_TIMES = {
-  timeoutMs: 5_000,
   /** How long a read waits at most for subscribers to get the messages published before it. */
   deliveryWaitMs: 500,
   /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
@@ -110,7 +111,7 @@ export class HistoryQueries {
       mayContinue,
       isCatchingUp,
       searchingSince: null,
-      deadlineAt: now + QUERY_TIMES.timeoutMs,
+      deadlineAt: now + TIMEOUTS.readMs,
       retryAt: 0,
       pauseMs: 1,
     };

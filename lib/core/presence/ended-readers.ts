@@ -2,10 +2,12 @@
  * Readers whose connection has just ended. A long-poll may be over before the owner's `track` or a question arrives, and its user
  * must be reported all the same.
  */
+
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
-import { CHECK_COST, PRESENCE_TIMES } from './times.js';
+import { CHECK_COST } from './times.js';
 
 /** Users and channels together, so that mass leaving takes little memory. Beyond it, a poll only counts if `track` finds it open. */
 export const ENDED_READERS_MAX = 20_000;
@@ -31,7 +33,7 @@ export class EndedReaders {
     this.#channels.set(channel, users);
     // a room with more users is not listed anyway
     if (users.size >= LIMITS.presenceListedMax) return;
-    users.set(member.user, { member, goneAt: now + PRESENCE_TIMES.goneMs });
+    users.set(member.user, { member, goneAt: now + TIMEOUTS.goneMs });
     this.#userCount++;
   }
 

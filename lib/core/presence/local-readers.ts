@@ -1,12 +1,13 @@
 /** The clients that read one channel through this node, kept only while the owner of the channel asks for reports. */
+
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage, PresentUser } from '../../wire/presence.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { Deque } from '../memory/deque.js';
 import { isVisibleClient } from './census.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
-import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader, Ending } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
@@ -96,7 +97,7 @@ export class LocalReaders {
   /** The connection has ended, but the reader may come back with another one. */
   onDisconnect(reader: ClientReader, now: number, ending: Ending): void {
     const { user } = reader.session;
-    const goneAt = now + PRESENCE_TIMES.goneMs;
+    const goneAt = now + TIMEOUTS.goneMs;
     if (user !== '') {
       if (this.#removeReader(reader)) this.#leaving.set(user, goneAt);
       return;

@@ -3,11 +3,13 @@
  * if each node has answered, failed or left: a node that is silent may well have readers. The work grows with the room, so a
  * channel has one query at a time, and the result for a large room is given to all who ask for a while.
  */
+
 import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage } from '../../wire/presence.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import type { Work } from '../slices.js';
 import { combineReaders, describeReaders, type ReadersNow } from './census.js';
@@ -75,7 +77,7 @@ export class PresenceQueries {
       fromPeers: [],
       askers,
       lateAskers: [],
-      deadlineAt: now + PRESENCE_TIMES.queryMs,
+      deadlineAt: now + TIMEOUTS.readMs,
     };
     const req = ++this.#lastReq;
     if (this.#queries.size === 0) this.#retryAt = now + PRESENCE_TIMES.retryMs;

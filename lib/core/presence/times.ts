@@ -6,9 +6,7 @@ export const PRESENCE_TIMES = {
   changesMs: 100,
   /** In a large room the interval is this times the number of readers, so together they get at most 4,000 updates per second. */
   changesPerUserMs: 0.25,
-  /** A user stays listed for this long after the last connection ended, to bridge page reloads and pauses between long-polls. */
-  goneMs: 2_000,
-  /** The same for users of a lost node, whose clients first have to find another one. */
+  /** Users of a lost node stay listed for this long, because their clients first have to find another one. */
   lostMs: 3_000,
   /** After slots have moved, the new owner waits this long for reports before it treats missing users as gone. */
   settleMs: 3_000,
@@ -20,8 +18,6 @@ export const PRESENCE_TIMES = {
   leaseMs: 16_000,
   /** A request without an answer is repeated after this time. */
   retryMs: 500,
-  /** A question about who reads a channel fails if a live node has not answered after this time. */
-  queryMs: 5_000,
   /** The answer about a room too large to list is given to all who ask for this long per reader, so it costs 2 % of a core. */
   sharedPerReaderMs: 0.1,
   sharedMaxMs: 10_000,

@@ -6,6 +6,7 @@
  * The publishes to a channel keep their order when its slot moves: a new owner gets one of them first, and the others wait for
  * the answer. Otherwise the new owner might refuse the first, then learn that it is the owner, and accept the next.
  */
+
 import { AnswersReader } from '../../wire/answers.js';
 import type { Entry } from '../../wire/entry.js';
 import { newEntry, readAgain, readForwarded } from '../../wire/entry-bytes.js';
@@ -14,6 +15,7 @@ import { type Forward, ForwardsReader } from '../../wire/forwards.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { entryOfPosition } from '../../wire/position.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { NumberedList } from '../memory/numbered-list.js';
 import {
   type AckDelegate,
@@ -27,8 +29,6 @@ import {
 } from '../types.js';
 
 export const ROUTING_LIMITS = {
-  /** A publish without an answer fails with `timeout` this long after its arrival. The publisher may then send it again. */
-  deadlineMs: 10_000,
   /**
    * Wait before the next attempt. If the table changes, the next attempt follows at once. Other nodes may adopt it a moment
    * later, so just after a change the wait is shorter: the time since the change, plus 1 ms.
@@ -236,7 +236,7 @@ export class PublishRouter {
       slot,
       0,
       firstTriedAt,
-      now + ROUTING_LIMITS.deadlineMs,
+      now + TIMEOUTS.routeMs,
     );
     if (this.#blocked.size > 0 && this.#blocked.has(request.channel)) this.retryLater(publish);
     else this.#route(publish, now);
@@ -276,7 +276,7 @@ export class PublishRouter {
     if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
     const origin = { from, req, linkNumber: this.#linkNumberOf(from) };
     const slot = this.#ports.slotOf(entry.channel);
-    this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + ROUTING_LIMITS.deadlineMs), now);
+    this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + TIMEOUTS.routeMs), now);
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */

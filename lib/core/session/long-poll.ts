@@ -11,6 +11,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ClientAccess } from '../access/revocations.js';
 import type { HistoryResult } from '../api.js';
 import type { Core } from '../node.js';
@@ -56,9 +57,6 @@ export interface LongPollPorts<M> {
   /** The poll is over. Must call `release` and send the answer, but only after the core has returned. */
   onFinished(error: ErrorBody | null): void;
 }
-
-/** After its wait, a poll may take this much longer until the positions of all its channels are known. */
-const POSITIONS_WAIT_MS = 5_000;
 
 export class LongPoll<M> implements SessionSink {
   readonly messages: M[] = [];
@@ -297,7 +295,7 @@ export class LongPoll<M> implements SessionSink {
     if (this.#isLate) return this.finish(plainError('timeout').toBody());
     this.#isLate = true;
     this.#isDue = true;
-    this.#ports.setTimer(POSITIONS_WAIT_MS);
+    this.#ports.setTimer(TIMEOUTS.readMs);
   }
 
   /** Answers with the error, or with the messages so far if it is null. */

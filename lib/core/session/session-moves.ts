@@ -3,8 +3,10 @@
  * their sessions should move there, it divides its budget among these nodes, and each moves as many as it was granted, evenly
  * over time. Until then a session is served where it is.
  */
+
 import type { NodeId } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodePorts } from '../api.js';
 import type { Home } from '../directory.js';
 import type { Random } from '../random.js';
@@ -18,9 +20,7 @@ export const MOVE_TIMES = {
   roundMs: 250,
   /** How long such a request is valid. */
   requestTtlMs: 1_000,
-  /** A client that has not moved within this time stays, and is asked again. */
-  deadlineMs: 10_000,
-  /** The same if all nodes share one address. A client may then reconnect to this node by chance, and should soon try again. */
+  /** In place of `TIMEOUTS.moveMs` if all nodes share one address. A client may then reconnect to this node by chance, and should soon try again. */
   sharedAddressDeadlineMs: 3_000,
   /** After this many attempts a session is served where it is, until its home changes. */
   attemptsMax: 3,
@@ -102,7 +102,7 @@ export class SessionMoves {
   }
 
   *#sendMoves(to: NodeId, count: number, spreadMs: number, now: number): Work {
-    const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : MOVE_TIMES.deadlineMs;
+    const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : TIMEOUTS.moveMs;
     for (let sent = 0; sent < count; yield MOVE_COST) {
       const queue = this.#queued.get(to);
       if (queue === undefined) return;
@@ -118,7 +118,7 @@ export class SessionMoves {
         url: this.#ports.sharesAddress ? (session.directUrlOf?.(url) ?? '') : url,
         afterMs,
         // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
-        deadlineMs: MOVE_TIMES.deadlineMs,
+        deadlineMs: TIMEOUTS.moveMs,
       });
       this.#moving.push({ session, home: to, deadlineAt: now + spreadMs + retryMs });
       sent++;

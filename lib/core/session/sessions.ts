@@ -5,8 +5,8 @@
 
 import type { ClientMessage, ServerMessage } from '../../wire/client.js';
 import { CLOSE } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
 import { hash32 } from '../../wire/slot.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { closeIfRevoked } from '../access/enforcement.js';
 import type { Slices, Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
@@ -133,7 +133,7 @@ export class Sessions implements SessionHost {
       url: this.ports.sharesAddress ? '' : this.ports.url,
       user: session.user,
       iteration: this.ports.iteration(),
-      pingMs: LIMITS.clientPingMs,
+      pingMs: TIMEOUTS.clientPingMs,
       next,
       spreadMs,
       keys: true,

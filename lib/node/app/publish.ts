@@ -10,6 +10,7 @@ import { kindOf } from '../../wire/message-kind.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
 import { ceilingMs } from '../../wire/retry.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeContext } from '../node-context.js';
 
 export interface AppPublishOptions extends KeyFields {
@@ -29,7 +30,6 @@ const OPTION_NAMES: readonly (keyof AppPublishOptions)[] = ['id', 'as', 'keep', 
 
 /** Number of random bytes in a message id that the node chooses. Few, because the id stays in memory with the message. */
 export const ID_BYTES = 8;
-const RETRY_FOR_MS = 30_000;
 const FIRST_RETRY_DELAY_MS = 50;
 const RETRY_DELAY_MAX_MS = 1_000;
 
@@ -87,7 +87,8 @@ async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
     const error = new HalodError(result.code, result.message);
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
-    const mustGiveUp = context.core.state === 'left' || context.now() + waitMs > firstTriedAt + RETRY_FOR_MS;
+    const mustGiveUp =
+      context.core.state === 'left' || context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
     if (!error.retry || error.code === finalCode || mustGiveUp) throw error;
     await delay(waitMs);
   }

@@ -3,11 +3,12 @@
  * waits for a receipt from the node that sends it to the user. Receipts are ephemeral messages, so a lost one only causes a
  * needless report.
  */
+
 import type { CommitWatcher } from '../../core/channel/ports.js';
 import type { WireMessage } from '../../wire/client.js';
 import { entryJson, wireMessageOf } from '../../wire/codec-client.js';
 import { type Entry, idToDelete } from '../../wire/entry.js';
-import { LIMITS } from '../../wire/limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeContext } from '../node-context.js';
 import type { AppCalls } from './calls.js';
 
@@ -69,7 +70,7 @@ export class Unreached implements CommitWatcher {
     const json = entryJson(entry);
     // bytes are copied, because they are a view of the node's history
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
-    const dueAt = this.#context().now() + LIMITS.unreachedAfterMs;
+    const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
     this.#awaited.set(nameOf(entry), { message: wireMessageOf({ ...entry, data }), json, dueAt });
     this.#chars += json.length;
     this.#tickSoon();

@@ -11,10 +11,10 @@ import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/node.js';
 import type { EventQueue } from '../../core/presence/event-queue.js';
 import type { BatchOutcome, EventBatch } from '../../core/presence/types.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeEvents } from '../events.js';
 import type { NodeContext } from '../node-context.js';
 
-const ANSWER_TIMEOUT_MS = 10_000;
 /** A request costs far more than an event in it, so after each one events collect for this long, unless a batch is ready. */
 const COLLECT_MS = 20;
 const FIRST_RETRY_DELAY_MS = 500;
@@ -159,7 +159,7 @@ export class Webhooks {
       'webhook-timestamp': timestamp,
       'webhook-signature': signatures.join(' '),
     };
-    const signal = AbortSignal.timeout(ANSWER_TIMEOUT_MS);
+    const signal = AbortSignal.timeout(TIMEOUTS.appAnswerMs);
     const response = await fetch(this.#url, { method: 'POST', headers, body, redirect: 'error', signal });
     await response.body?.cancel();
     return response.status;

@@ -5,6 +5,7 @@
 
 import { WritableStream, type WritableStreamDefaultController } from 'node:stream/web';
 import { LIMITS } from '../../wire/limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeContext } from '../node-context.js';
 import { type AppPublishOptions, type Draft, draftOf, publish } from './publish.js';
 
@@ -12,8 +13,6 @@ export type WritableOptions = Pick<AppPublishOptions, 'as'>;
 
 /** Maximum number of chunks in flight. It slows down the source to the rate at which chunks are stored. */
 const IN_FLIGHT_MAX = 64;
-/** After a longer pause the stream continues under a new publisher name, because nodes forget publishers after idle minutes. */
-const PUBLISHER_IDLE_MAX_MS = 60_000;
 /** A reason that is too large for a message would leave the channel open. In JSON a character takes up to six bytes. */
 const REASON_CHARACTERS_MAX = Math.floor(LIMITS.dataBytesMax / 6) - 1;
 /** Number of random bytes in a publisher name. */
@@ -55,7 +54,7 @@ class ChannelWriter {
   async write(chunk: unknown): Promise<void> {
     const draft = this.#draftOf(chunk);
     const now = this.#context.now();
-    if (now - this.#writtenAt > PUBLISHER_IDLE_MAX_MS) {
+    if (now - this.#writtenAt > TIMEOUTS.writerIdleMs) {
       await Promise.all(this.#chunks);
       this.#publisher = this.#context.random.name(PUBLISHER_BYTES);
       this.#seq = 0;

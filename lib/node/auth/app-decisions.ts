@@ -2,9 +2,11 @@
  * What an app allows one client. The node asks the app once for each channel and action, and again after a kick or a
  * refresh. It does not remember refusals, because the user may become a member of the channel a moment later.
  */
+
 import type { Action, Decisions } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Authorize, Who } from '../embedding.js';
 
 export interface DecisionsPorts {
@@ -94,7 +96,7 @@ export async function withTimeout<T>(answer: T | Promise<T>): Promise<T> {
   if (!(answer instanceof Promise)) return answer;
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new HalodError('timeout', 'the application did not answer')), LIMITS.appAnswerMs);
+    timer = setTimeout(() => reject(new HalodError('timeout', 'the application did not answer')), TIMEOUTS.appAnswerMs);
   });
   return Promise.race([answer, timeout]).finally(() => clearTimeout(timer));
 }

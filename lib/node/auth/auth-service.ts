@@ -4,6 +4,7 @@
  * `{"action","channel","user","info"}` with the API key. The answer about who a client is applies to all requests with the
  * same cookies and header for five seconds.
  */
+
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
@@ -11,6 +12,7 @@ import { FairQueue } from '../../core/session/fair-queue.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AppAction, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';
@@ -77,7 +79,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     await this.#waitToAsk(user);
     try {
       // the client has already received a timeout, so do not ask
-      if (performance.now() - askedAt > LIMITS.appAnswerMs)
+      if (performance.now() - askedAt > TIMEOUTS.appAnswerMs)
         throw new HalodError('timeout', 'the application is too slow');
       return (await this.#ask({ action, channel, user, info }, headers)) !== null;
     } finally {
@@ -121,7 +123,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
         headers: { ...headers, 'content-type': 'application/json' },
         body: JSON.stringify(question),
         redirect: 'error',
-        signal: AbortSignal.timeout(LIMITS.appAnswerMs),
+        signal: AbortSignal.timeout(TIMEOUTS.appAnswerMs),
       });
       const body = await readText(response, LIMITS.dataBytesMax);
       if (response.ok) return body;

@@ -1,4 +1,5 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
+
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
 import { matches } from '../../core/pattern.js';
 import { checkMayEnd, publishForbidden, senderOf } from '../../core/session/grants.js';
@@ -13,6 +14,7 @@ import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '..
 import { LIMITS } from '../../wire/limits.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { OnPublish, Who } from '../embedding.js';
 import { readStart } from '../read-text.js';
 import { withTimeout } from './app-decisions.js';
@@ -196,7 +198,7 @@ function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => 
     if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
     openCalls++;
     try {
-      const signal = AbortSignal.timeout(LIMITS.appAnswerMs);
+      const signal = AbortSignal.timeout(TIMEOUTS.appAnswerMs);
       const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
       const text = await readStart(response, ANSWER_CHARACTERS_MAX);
       if (response.ok || REFUSING_STATUSES.includes(response.status)) return { status: response.status, text };

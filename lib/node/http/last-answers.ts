@@ -2,14 +2,14 @@
  * When a node stops, it still answers the requests that have arrived over HTTP. The last answer closes its connection, so that
  * the client uses another node.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { plainError } from '../../wire/error-meanings.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { sendError } from './respond.js';
 
-/** How long a stopping node waits until the requests that it has accepted are answered. */
-const LAST_ANSWERS_TIMEOUT_MS = 5_000;
 const CHECK_INTERVAL_MS = 10;
 /** It waits until this many checks in a row find no unanswered request, because more may still be on their way. */
 const QUIET_CHECKS = 5;
@@ -80,7 +80,7 @@ export class LastAnswers {
   }
 
   /** Resolves when every request is answered. Those that take too long get an error that allows a retry at another node. */
-  async allSent(timeoutMs = LAST_ANSWERS_TIMEOUT_MS): Promise<void> {
+  async allSent(timeoutMs: number = TIMEOUTS.lastAnswersMs): Promise<void> {
     const end = performance.now() + timeoutMs;
     let quietChecks = 0;
     while (quietChecks < QUIET_CHECKS && performance.now() < end) {

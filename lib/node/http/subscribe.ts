@@ -2,6 +2,7 @@
  * `GET /v1/subscribe` and `GET /v1/poll`: reads the channels and the position from the request, and checks permissions. A
  * reader that another node should serve is redirected before anything is sent.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { StreamPositions } from '../../core/session/stream-positions.js';
 import { isStartWord } from '../../wire/after.js';
@@ -9,6 +10,7 @@ import type { After, PresenceRequest } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { readPresenceQuery } from '../../wire/presence-request.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Access } from '../auth/authenticator.js';
 import { ORIGIN_PROOF_PARAMETER } from '../auth/origin-proof.js';
 import { CLOCK_SKEW_MS } from '../auth/tokens.js';
@@ -20,10 +22,6 @@ import { isEventSource } from './event-source.js';
 import { afterFrom, credentialsFrom, isSet, preferredType, type Target, wholeNumber } from './request.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import type { Subscriptions } from './subscriptions.js';
-
-/** How long a poll waits for a message. */
-const WAIT_DEFAULT_S = 25;
-const WAIT_MAX_S = 60;
 
 /** A request for a stream or a poll, from a caller who is known. */
 export interface Reader {
@@ -74,10 +72,12 @@ export function subscribe(reader: Reader, context: NodeContext): void {
 /** Resolves with the body of the answer; null if the client was redirected. @throws HalodError */
 export async function longPoll(reader: Reader, context: NodeContext): Promise<string | null> {
   const { request, response, target, access, body } = reader;
-  const wantedMs = body?.waitMs ?? (wholeNumber(target.query, 'wait', WAIT_MAX_S) ?? WAIT_DEFAULT_S) * 1_000;
+  const { pollWaitMs, pollWaitMaxMs } = TIMEOUTS;
+  const wantedMs =
+    body?.waitMs ?? (wholeNumber(target.query, 'wait', pollWaitMaxMs / 1_000) ?? pollWaitMs / 1_000) * 1_000;
   // a poll ends when its token expires, and the next one needs a new token
   const validMs = Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
-  const waitMs = Math.min(wantedMs, WAIT_MAX_S * 1_000, validMs);
+  const waitMs = Math.min(wantedMs, pollWaitMaxMs, validMs);
   const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
   checkServing(context);
   if (redirect(reader, context)) return null;

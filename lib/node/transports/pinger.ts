@@ -2,8 +2,9 @@
  * Finds dead connections by pinging them. Connections are spread over as many buckets as a round of pings has seconds, so
  * that one timer is enough for all of them and the load is even.
  */
+
 import type { Slices, Work } from '../../core/slices.js';
-import { LIMITS } from '../../wire/limits.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 
 export interface Pingable {
   /** Set when anything arrives, and cleared when a ping is sent. */
@@ -20,9 +21,9 @@ export interface Pingable {
 }
 
 const TICK_MS = 1_000;
-const BUCKETS = Math.round(LIMITS.clientPingMs / TICK_MS);
+const BUCKETS = Math.round(TIMEOUTS.clientPingMs / TICK_MS);
 /** A client has this many ticks to answer a ping. */
-const PONG_TICKS = Math.round(LIMITS.clientPongMs / TICK_MS);
+const PONG_TICKS = Math.round(TIMEOUTS.clientPongMs / TICK_MS);
 /** The cost (core/slices.ts) of ending one connection. */
 const TIMEOUT_COST = 30;
 

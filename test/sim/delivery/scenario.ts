@@ -4,8 +4,8 @@
  * mask a loss. Nodes without a journal get time to restore all copies between two kills, so no acknowledged message may be lost.
  */
 
-import { CLIENT_LIMITS } from '../../../lib/client/core/limits.js';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
+import { TIMEOUTS } from '../../../lib/wire/timeouts.js';
 import type { Fault, Trigger } from '../world-faults.js';
 import { SeededRandom } from '../world-random.js';
 import type { ClientPlan } from './client-program.js';
@@ -89,7 +89,7 @@ export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): De
     ...(profile === 'outage' ? { journal: true } : {}),
     faultsEndAt,
     // if the answer to `connect` is lost, a client only tries again after its connect timeout
-    recoveryMs: profile === 'leaky' ? CLIENT_LIMITS.connectMs + 15_000 : 25_000,
+    recoveryMs: profile === 'leaky' ? TIMEOUTS.connectMs + 15_000 : 25_000,
     expectsGaps: smallHistory,
   };
 }

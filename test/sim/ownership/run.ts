@@ -2,7 +2,9 @@
  * Runs one ownership scenario. During the faults, no node may own slots too early and no slot may lack an owner for too long.
  * Then the faults stop. By a deadline that is derived from the timing, all nodes must have the same table, and keep it.
  */
+
 import { LIFECYCLE_TIMES } from '../../../lib/core/lifecycle.js';
+import { TIMEOUTS } from '../../../lib/wire/timeouts.js';
 import { convergenceDeadlineMs } from '../membership/run.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
@@ -218,7 +220,7 @@ function recover(
     for (const host of world.hosts) if (host.process === undefined && restarts[host.index]) world.start(host.index);
   };
   startMissing();
-  const leavingMs = drainTimeoutMs + LIFECYCLE_TIMES.lingerMs + LIFECYCLE_TIMES.extraLingerMs;
+  const leavingMs = drainTimeoutMs + TIMEOUTS.lingerMs + TIMEOUTS.extraLingerMs;
   const deadline =
     from + convergenceDeadlineMs(timing, hosts) + leavingMs + LIFECYCLE_TIMES.prepareMs + LIFECYCLE_TIMES.adoptionMs;
   let problem: string | undefined = 'not checked yet';

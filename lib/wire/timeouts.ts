@@ -1,0 +1,76 @@
+/**
+ * The times that depend on each other across nodes, clients and apps: whoever waits must wait longer than the other side may
+ * take. test/wire/timeouts.test.ts states how they fit together. A time that concerns only one part stays with that part.
+ */
+export const TIMEOUTS = {
+  // the app
+  /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
+  appAnswerMs: 10_000,
+  /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
+  unreachedAfterMs: 5_000,
+
+  // a publish
+  /** An owner waits this long for the copies of a message. */
+  commitMs: 5_000,
+  /** The node that has received a publish answers it within this time, once the app has passed it. */
+  routeMs: 10_000,
+  /** A client sends a publish again if it has no answer after this time. */
+  answerMs: 12_000,
+  /** A client or an app tries a publish for this long. */
+  publishDeadlineMs: 30_000,
+  /** After a longer stall a node cuts all connections, because a publish that waits in one must not be stored after its deadline. */
+  stallMaxMs: 30_000,
+  /** Nodes remember an id that an app chose for this long, and at least while its message is in history. */
+  idTtlMs: 120_000,
+  /** Nodes remember a publisher session for this long after its last message. */
+  publisherTtlMs: 900_000,
+  /** After a longer pause, `node.writable` continues under a new publisher name. */
+  writerIdleMs: 60_000,
+
+  // a query
+  /** A node answers a request for history or presence within this time. */
+  readMs: 5_000,
+  /** A client tries such a request for this long. */
+  queryMs: 10_000,
+
+  // a connection
+  /** A client waits this long for a socket to open at first: longer than most handshakes, but short enough for a waiting user. */
+  openMs: 5_000,
+  /** If a transport has not opened within this time, the next one is tried beside it, because it may only be slow. */
+  headStartMs: 3_000,
+  /** From an open socket to `connected`. It is long, because nodes keep clients waiting if many connect at once. */
+  connectMs: 30_000,
+  /** A client skips a node that refused or broke a connection for this long, even if other nodes redirect to it. */
+  avoidNodeMs: 10_000,
+  /** A node pings each client this often. */
+  clientPingMs: 25_000,
+  /** It closes the connection of a client that does not answer within this time. */
+  clientPongMs: 10_000,
+  /** With unanswered publishes, a client pings a node that has been silent for this long. */
+  suspectMs: 2_000,
+  /** If the node does not answer that ping within this time, the connection counts as lost. */
+  suspectGraceMs: 3_000,
+
+  // streams and long-polls
+  /** How long a node holds a poll while there are no messages, by default and at most. */
+  pollWaitMs: 25_000,
+  pollWaitMaxMs: 60_000,
+  /** The pause between the polls of a client that may not keep a request open. */
+  pollPauseMs: 600,
+  /** A client gives up a stream or poll that has been silent for this long, even if its pings are answered. */
+  requestSilenceMs: 60_000,
+
+  // presence
+  /** A user stays listed for this long after the last connection ended, to bridge page reloads and pauses between long-polls. */
+  goneMs: 2_000,
+
+  // moves and drains
+  /** A client that has not moved within this time stays, and is asked again. */
+  moveMs: 10_000,
+  /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
+  lingerMs: 700,
+  /** It lingers up to this much longer if other nodes have not confirmed its entries yet. */
+  extraLingerMs: 4_000,
+  /** A stopping node waits this long until the requests that it has accepted are answered. */
+  lastAnswersMs: 5_000,
+} as const;
