@@ -54,6 +54,7 @@ export class AppGate {
     try {
       if (this.#use !== undefined) await withTimeout(runMiddleware(request, this.#use));
       const identity = await withTimeout(this.#authenticate!(request));
+      if (identity instanceof Error) throw identity;
       if (
         identity &&
         (typeof identity !== 'object' || (!('user' in identity) && Object.keys(identity).some((key) => key !== 'info')))

@@ -11,11 +11,13 @@ import type { NodeOptions } from '../../config/options.js';
 import { FairQueue } from '../../core/session/fair-queue.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
+import type { Fields } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AppAction, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';
+import { readAnswer } from './app-answer.js';
 
 const IDENTITY_CACHE_MS = 5_000;
 const IDENTITIES_MAX = 10_000;
@@ -81,7 +83,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       // the client has already received a timeout, so do not ask
       if (performance.now() - askedAt > TIMEOUTS.appAnswerMs)
         throw new HalodError('timeout', 'the application is too slow');
-      return (await this.#ask({ action, channel, user, info }, headers)) !== null;
+      return (await this.#ask({ action, channel, user, info }, headers, readDecision)) !== null;
     } finally {
       // this queue is made for sessions; here its items are the functions that send the questions
       const sendNext = this.#waitingDecisions.take()?.session;
@@ -102,18 +104,18 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     const open = this.#openByAddress.get(address) ?? 0;
     if (address !== '' && open >= LIMITS.authCallsPerAddress) throw plainError('overloaded');
     this.#openByAddress.set(address, open + 1);
-    const answer = await this.#ask({ action: 'connect' }, headers).finally(() => {
+    const answer = await this.#ask({ action: 'connect' }, headers, readIdentity).finally(() => {
       const left = this.#openByAddress.get(address)! - 1;
       if (left === 0) this.#openByAddress.delete(address);
       else this.#openByAddress.set(address, left);
     });
     if (answer === null) throw new HalodError('unauthorized', 'refused by the application');
-    const { user, info } = (answer === '' ? {} : JSON.parse(answer)) as Partial<ClientIdentity>;
+    const { user, info } = answer as Partial<ClientIdentity>;
     return user === undefined || user === null || user === '' ? null : { user, info };
   }
 
-  /** Resolves with the body of the answer, or with null if the app refuses. @throws HalodError `overloaded`, `unavailable` */
-  async #ask(question: object, headers: Record<string, string>): Promise<string | null> {
+  /** Resolves with the fields of the answer, or with null if the app refuses. @throws HalodError `overloaded`, `unavailable` */
+  async #ask(question: object, headers: Record<string, string>, read: typeof readDecision): Promise<Fields | null> {
     if (this.#openCalls >= LIMITS.authCallsMax)
       throw new HalodError('overloaded', 'too many questions to the application');
     this.#openCalls++;
@@ -126,7 +128,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
         signal: AbortSignal.timeout(TIMEOUTS.appAnswerMs),
       });
       const body = await readText(response, LIMITS.dataBytesMax);
-      if (response.ok) return body;
+      if (response.ok) return read(response, body);
       if (response.status === 401 || response.status === 403) return null;
       throw new Error(`it answered ${response.status}`);
     } catch (error) {
@@ -137,4 +139,19 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       this.#openCalls--;
     }
   }
+}
+
+/** The status decides, so an answer that also says "no" in one of the usual ways contradicts itself. @throws Error */
+function readDecision(response: Response, body: string): Fields {
+  const fields = readAnswer(response, body, []);
+  const denial = Object.keys(fields).find((name) => /^(?:allow|allowed|ok)$/i.test(name) && fields[name] === false);
+  if (denial !== undefined) throw new Error(`it answered ${response.status} with "${denial}":false; refuse with 403`);
+  return fields;
+}
+
+/** Unlike a decision, this needs JSON: a word such as `OK` may come from something that knows nothing of users. @throws Error */
+function readIdentity(response: Response, body: string): Fields {
+  const fields = readAnswer(response, body, ['user']);
+  if (!/^\s*(?:[{[]|$)/.test(body)) throw new Error('its answer is not a JSON object');
+  return fields;
 }

@@ -17,6 +17,7 @@ import { checkSize, encodeData } from '../../wire/payload.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { OnPublish, Who } from '../embedding.js';
 import { readStart } from '../read-text.js';
+import { readAnswer } from './app-answer.js';
 import { withTimeout } from './app-decisions.js';
 
 /** An error text is cut here, because it may be a whole page. */
@@ -124,6 +125,7 @@ export class PublishHook {
       const about = { id, key, replaces, keep };
       const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
+      if (changed instanceof Error) throw changed;
       // ignore the hook's result: storing it would set the key, although the client's `remove` succeeds
       if (isRemoval) return undefined;
       return changed === undefined ? valid : changed;
@@ -183,9 +185,13 @@ function unavailable(): NoAnswer {
 
 /** Resolves with the schema's output. @throws Error that names the first issue */
 async function validate(schema: StandardSchema, data: unknown): Promise<unknown> {
-  const { issues, value } = await schema['~standard'].validate(data);
-  if (issues === undefined) return value;
-  const { message = 'the data does not fit the schema', path = [] } = issues[0] ?? {};
+  const result = await schema['~standard'].validate(data);
+  const { issues, value } = result;
+  // a schema that is written by hand may answer in another form, such as `false` or `{ success: false }`
+  const isResult =
+    typeof result === 'object' && ('value' in result || Object.keys(result).every((name) => name === 'issues'));
+  if (issues === undefined && isResult) return value;
+  const { message = 'the data does not fit the schema', path = [] } = issues?.[0] ?? {};
   const place = path.map((part) => String(typeof part === 'object' ? part.key : part)).join('.');
   throw new Error(place === '' ? message : `${place}: ${message}`);
 }
@@ -194,37 +200,53 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
 function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => void): OnPublish {
   const headers = { 'content-type': 'application/json', ...(apiKey[0] && { authorization: `Bearer ${apiKey[0]}` }) };
   let openCalls = 0;
-  const post = async (body: string): Promise<{ readonly status: number; readonly text: string }> => {
+  const post = async (body: string): Promise<{ readonly response: Response; readonly text: string }> => {
     if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
     openCalls++;
     try {
       const signal = AbortSignal.timeout(TIMEOUTS.appAnswerMs);
       const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
       const text = await readStart(response, ANSWER_CHARACTERS_MAX);
-      if (response.ok || REFUSING_STATUSES.includes(response.status)) return { status: response.status, text };
+      if (response.ok || REFUSING_STATUSES.includes(response.status)) return { response, text };
       throw new Error(`it answered ${response.status}`);
     } catch (error) {
-      const { message, cause } = error as Error & { cause?: Error };
-      warn(`--publish-url: ${cause?.message || message}`);
-      throw unavailable();
+      return fail(error);
     } finally {
       openCalls--;
     }
   };
+  const fail = (error: unknown): never => {
+    const { message, cause } = error as Error & { cause?: Error };
+    warn(`--publish-url: ${cause?.message || message}`);
+    throw unavailable();
+  };
   return async (who, channel, data, about) => {
     const fields = JSON.stringify({ ...who, channel, ...about });
-    const { status, text } = await post(`${fields.slice(0, -1)},${dataFields(data)}}`);
-    const { message, data: json, encoding } = fieldsIn(text);
-    if (REFUSING_STATUSES.includes(status)) throw new Error(typeof message === 'string' ? message : text);
+    const { response, text } = await post(`${fields.slice(0, -1)},${dataFields(data)}}`);
+    if (!response.ok) throw new Error(reasonIn(text));
     if (text.length > ANSWER_CHARACTERS_MAX) {
       warn('--publish-url: its answer is too long, so the message is refused');
       throw new Error('the answer of the application is too long');
     }
-    if (json === TOO_DEEP) throw tooDeep();
-    if (typeof json !== 'string') return undefined;
-    const isBytes = encoding === 'base64' && json.startsWith('"');
-    return isBytes ? Buffer.from(JSON.parse(json) as string, 'base64') : new JsonText(unescaped(json));
+    try {
+      return dataIn(readAnswer(response, text, ['data'], parseMessages));
+    } catch (error) {
+      if (error instanceof HalodError) throw error;
+      return fail(error);
+    }
   };
+}
+
+/** What to store; undefined for the message as it is. `data` is JSON text. @throws Error if it cannot be read */
+function dataIn({ data, encoding }: Fields): Buffer | JsonText | undefined {
+  if (data === TOO_DEEP) throw tooDeep();
+  if (typeof data !== 'string') return undefined;
+  if (encoding && encoding !== 'base64') throw new Error('the encoding of its answer must be base64 or absent');
+  if (!encoding || !data.startsWith('"')) return new JsonText(unescaped(data));
+  const base64 = JSON.parse(data) as string;
+  // `Buffer.from` would skip other characters
+  if (!/^[\w+/=\s-]*$/.test(base64)) throw new Error('the data of its answer is not base64');
+  return Buffer.from(base64, 'base64');
 }
 
 /** Writes strings without needless escapes, which would count towards the size of the message. */
@@ -237,11 +259,12 @@ function dataFields(data: unknown): string {
   return `"data":${data instanceof JsonText ? data.text : JSON.stringify(data)}`;
 }
 
-/** `data` is JSON text. There are no fields if the answer is not JSON, such as `OK`. */
-function fieldsIn(text: string): Fields {
+/** The field `message` of a refusal, or else its whole body. */
+function reasonIn(text: string): string {
   try {
-    return (parseMessages(text) as Fields | null) ?? {};
+    const { message } = JSON.parse(text) as Fields;
+    return typeof message === 'string' ? message : text;
   } catch {
-    return {};
+    return text;
   }
 }

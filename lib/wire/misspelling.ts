@@ -1,0 +1,31 @@
+/**
+ * Tells a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts, which suggests a name
+ * for one that is refused in any case, and shares no code with it, so that pages load it only when they need it.
+ */
+
+/** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */
+export function meantName(name: string, known: readonly string[]): string | undefined {
+  const typed = lettersOf(name);
+  return known.find((meant) => lettersOf(meant) === typed) ?? known.find((meant) => isNear(typed, lettersOf(meant)));
+}
+
+function lettersOf(name: string): string {
+  return name.toLowerCase().replace(/[_-]/g, '');
+}
+
+function isNear(typed: string, meant: string): boolean {
+  if (typed.length > 4 && meant.includes(typed)) return true;
+  // every name of two letters is one typo away from many others
+  if (meant.length < 3) return typed === meant[1]! + meant[0];
+  const typos = meant.length < 7 ? 1 : 2;
+  if (Math.abs(typed.length - meant.length) > typos) return false;
+  // a wrong, missing, extra or swapped letter is undone by taking one letter out of each name, or out of one of them
+  const rests = new Set(shortened(meant, typos));
+  return shortened(typed, typos).some((rest) => rests.has(rest));
+}
+
+/** All that remains of a name without up to `count` of its letters. */
+function shortened(name: string, count: number): string[] {
+  if (count === 0) return [name];
+  return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
+}
