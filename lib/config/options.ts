@@ -118,6 +118,7 @@ export interface NodeOptions {
   readonly publishUrl: string;
   /** Maximum lifetime of a token, from issue to expiry. */
   readonly tokenLifetimeMs: number;
+  readonly tokenRequireChannels: boolean;
   /** Directory for history and the node's identity; '' keeps history in memory only. */
   readonly data: string;
   /** File of the private key that identifies the node; '' means a file in `data`, or without `data` a new key at each start. */

@@ -58,6 +58,14 @@ export const SECURITY_OPTIONS = [
     group: 'security',
     help: 'tokens that are valid for longer are refused; at the maximum, 365d, they are accepted for that long',
   }),
+  option('tokenRequireChannels', {
+    name: 'token-require-channels',
+    placeholder: '',
+    kind: flag,
+    default: false,
+    group: 'security',
+    help: 'refuse tokens without the claim channels; otherwise those signed with --token-secret allow all shared channels',
+  }),
   option('authUrl', {
     name: 'auth-url',
     placeholder: 'URL',

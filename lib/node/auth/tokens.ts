@@ -9,6 +9,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { Grants } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { meantName } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
@@ -26,7 +27,7 @@ export interface Principal {
 
 export type TokenOptions = Pick<
   NodeOptions,
-  'tokenSecret' | 'tokenJwks' | 'tokenAudience' | 'tokenIssuer' | 'tokenLifetimeMs'
+  'tokenSecret' | 'tokenJwks' | 'tokenAudience' | 'tokenIssuer' | 'tokenLifetimeMs' | 'tokenRequireChannels'
 >;
 
 export interface TokenPorts {
@@ -58,6 +59,8 @@ const AUDIENCE_CLAIMS = ['aud', 'azp', 'client_id'];
 const PATTERNS_MAX = 256;
 /** Cached tokens. Without the cache, each publish over HTTP would check the client's token again. */
 const CACHE_MAX = 10_000;
+/** Different warnings about claims. An issuer may put an id into the name of a claim. */
+const WARNINGS_MAX = 20;
 
 /** Called once for each secret, because importing a key takes as long as checking a signature. */
 async function importSecret(secret: string): Promise<VerificationKey> {
@@ -68,7 +71,7 @@ async function importSecret(secret: string): Promise<VerificationKey> {
 export class Tokens {
   readonly #options: TokenOptions;
   readonly #ports: TokenPorts;
-  #hasWarnedOfAudience = false;
+  readonly #warned = new Set<string>();
   readonly #secrets: Promise<readonly VerificationKey[]>;
   readonly #keySet: KeySet | null;
   readonly #verified = new Map<string, Principal>();
@@ -119,12 +122,14 @@ export class Tokens {
   async #check(token: string): Promise<Principal> {
     const { decodeProtectedHeader, errors } = await import('jose');
     try {
+      checkForm(token);
       const header = decodeProtectedHeader(token) as { alg: string; kid?: string };
+      this.#checkAlgorithm(header.alg);
       const keySet = this.#keySet;
       let principal: Principal | null = null;
       // the two kinds of algorithms never share a key, so that a public key is never used as an HMAC secret
       if (keySet === null || header.alg === 'HS256') principal = await this.#checkWith(await this.#secrets, token);
-      else if (ASYMMETRIC_ALGORITHMS.includes(header.alg)) {
+      else {
         const keys = await keySet.keysFor(header);
         principal = await this.#checkWith(keys, token);
         // without a key id, only the signature shows that the issuer has a new key
@@ -136,6 +141,17 @@ export class Tokens {
       throw toHalodError(error, errors);
     }
     throw new HalodError('unauthorized', 'the token is not signed with a key that this node accepts');
+  }
+
+  /** @throws HalodError `unauthorized` */
+  #checkAlgorithm(alg: unknown): void {
+    const accepted = [
+      ...(this.#options.tokenSecret.length > 0 ? ['HS256'] : []),
+      ...(this.#keySet === null ? [] : ASYMMETRIC_ALGORITHMS),
+    ];
+    if (accepted.includes(alg as string)) return;
+    const shown = typeof alg === 'string' ? JSON.stringify(alg.slice(0, 20)) : 'missing';
+    throw invalid(`its algorithm (alg) is ${shown}, and this node accepts ${accepted.join(', ')}`);
   }
 
   /** null if none of the keys has signed the token. */
@@ -152,6 +168,7 @@ export class Tokens {
           ...(tokenIssuer === '' ? {} : { issuer: tokenIssuer }),
         });
         this.#checkAudience(payload);
+        this.#checkChannelsClaim(payload, isSymmetric);
         return { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
       } catch (error) {
         if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
@@ -163,9 +180,8 @@ export class Tokens {
   /** Some issuers, such as Cognito and Clerk, name the application in another claim than `aud`. @throws HalodError `unauthorized` */
   #checkAudience(payload: JWTPayload): void {
     const accepted: readonly unknown[] = this.#options.tokenAudience;
-    if (accepted.length === 0 && payload.aud !== undefined && !this.#hasWarnedOfAudience) {
-      this.#hasWarnedOfAudience = true;
-      this.#ports.warn(
+    if (accepted.length === 0 && payload.aud !== undefined) {
+      this.#warnOnce(
         'a token names an audience (aud), which is not checked; set --token-audience if other applications share the secret',
       );
     }
@@ -183,17 +199,65 @@ export class Tokens {
       `the token is for another application: its ${claim} does not match --token-audience`,
     );
   }
+
+  /** A slip in this claim silently gives a token the default rights. @throws HalodError `unauthorized` */
+  #checkChannelsClaim(payload: JWTPayload, isSymmetric: boolean): void {
+    const claim = payload['channels'];
+    if (claim !== undefined && claim !== null) {
+      const [other] =
+        typeof claim === 'object' && !Array.isArray(claim) ? Object.keys(claim).filter(isUnknownPart) : [];
+      if (other === undefined) return;
+      return this.#warnOnce(`${quoted(other)} in a token's claim channels is ignored; only sub and pub count`);
+    }
+    const slip = Object.keys(payload).find((name) => /channel|^chans?$/i.test(name) || meantName(name, ['channels']));
+    const found =
+      claim === null ? 'null as its claim channels' : `no claim channels${slip ? `, but ${quoted(slip)}` : ''}`;
+    if (this.#options.tokenRequireChannels) {
+      if (slip !== undefined) this.#warnOnce(`a token has ${found}, so it is refused`);
+      throw invalid(`it has ${found} (--token-require-channels)`);
+    }
+    if (slip === undefined) return;
+    const effect = isSymmetric ? 'all shared channels' : "only its user's own channel";
+    this.#warnOnce(`a token has ${found}, so it allows ${effect}; --token-require-channels refuses such tokens`);
+  }
+
+  #warnOnce(text: string): void {
+    if (this.#warned.has(text) || this.#warned.size >= WARNINGS_MAX) return;
+    this.#warned.add(text);
+    this.#ports.warn(text);
+  }
+}
+
+function isUnknownPart(name: string): boolean {
+  return name !== 'sub' && name !== 'pub';
+}
+
+function quoted(name: string): string {
+  return JSON.stringify(name.slice(0, 50));
+}
+
+function invalid(why: string): HalodError {
+  return new HalodError('unauthorized', `the token is not valid: ${why}`);
+}
+
+/** Names what is often left around a token. @throws HalodError `unauthorized` */
+function checkForm(token: string): void {
+  if (/^b['"]/.test(token)) throw invalid("it is written as b'…'; decode Python's bytes to a string");
+  if (/^['"]/.test(token)) throw invalid('it is in quotes');
+  if (/^bearer\s/i.test(token)) throw invalid('it begins with "Bearer", which is not part of it');
+  if (token.startsWith('{')) throw invalid('it is JSON; pass only the field that has the token');
+  const parts = token.split('.').length;
+  if (parts !== 3) throw invalid(`a signed JWT has three parts with dots between them, and this has ${parts}`);
 }
 
 function toHalodError(error: unknown, errors: typeof import('jose')['errors']): HalodError {
   if (error instanceof HalodError) return error;
   if (error instanceof errors.JWTExpired) return new HalodError('unauthorized', 'the token has expired');
-  if (!(error instanceof errors.JWTClaimValidationFailed))
-    return new HalodError('unauthorized', 'the token is not valid');
+  if (error instanceof errors.JWTInvalid) return invalid('its claims are not a JSON object');
+  if (!(error instanceof errors.JWTClaimValidationFailed)) return invalid('its header or signature cannot be read');
   const { claim, reason, payload } = error;
-  if (reason === 'missing') return new HalodError('unauthorized', `the token is not valid: it has no ${claim}`);
-  if (reason !== 'check_failed')
-    return new HalodError('unauthorized', `the token is not valid: its ${claim} is malformed`);
+  if (reason === 'missing') return invalid(`it has no ${claim}`);
+  if (reason !== 'check_failed') return invalid(`its ${claim} must be a number of seconds since 1970`);
   if (claim === 'nbf') return notYetValid(claim, payload.nbf! * 1_000 - Date.now());
   return new HalodError('unauthorized', 'the token is for another application: its iss does not match --token-issuer');
 }
@@ -210,8 +274,9 @@ function readClaims(
   lifetimeMs: number,
   defaultChannels: readonly string[],
 ): Omit<Principal, 'keyId'> {
-  const { sub, exp, iat, jti, sockets } = payload;
-  if (typeof sub !== 'string' || typeof exp !== 'number') throw new HalodError('unauthorized', 'sub or exp is missing');
+  // jose has checked that the times are numbers
+  const { sub, exp, iat, jti, sockets } = payload as JWTPayload & { exp: number };
+  if (typeof sub !== 'string') throw invalid(`its sub must be a string, not ${typeOf(sub)}`);
   if (sub === '') throw new HalodError('unauthorized', 'sub is empty; a token needs a user');
   const now = Date.now();
   const validFrom = iat === undefined ? now : iat * 1_000;
@@ -219,7 +284,7 @@ function readClaims(
   if (exp * 1_000 - validFrom > lifetimeMs + CLOCK_SKEW_MS && lifetimeMs < YEAR) {
     throw new HalodError('unauthorized', 'the token is valid for longer than --token-lifetime allows');
   }
-  if (jti !== undefined && jti.length > LIMITS.revokedNameBytesMax) {
+  if (typeof jti === 'string' && jti.length > LIMITS.revokedNameBytesMax) {
     throw new HalodError(
       'unauthorized',
       `the id of the token (jti) is longer than ${LIMITS.revokedNameBytesMax} characters`,
@@ -234,12 +299,25 @@ function readClaims(
   const id = jti === undefined ? {} : { tokenId: jti };
   const info = readInfo(payload['info']);
   return {
-    user: checkUser(sub),
+    user: readUser(sub),
     info,
     // an issuer may use a claim of this name for something else, which must not make the token invalid
     sockets: Array.isArray(sockets) ? sockets.filter((name) => typeof name === 'string') : [],
     grants: { ...readChannels(payload['channels'] ?? defaultChannels), ...times, ...id },
   };
+}
+
+function readUser(sub: string): string {
+  try {
+    return checkUser(sub);
+  } catch (error) {
+    throw new HalodError((error as HalodError).code, `the token's sub is not valid: ${(error as Error).message}`);
+  }
+}
+
+function typeOf(value: unknown): string {
+  if (value === null) return 'null';
+  return Array.isArray(value) ? 'a list' : typeof value === 'object' ? 'an object' : `a ${typeof value}`;
 }
 
 /** Returns a user's `info`, which others see in presence, as JSON; '' if there is none. @throws HalodError `unauthorized` */
@@ -258,15 +336,18 @@ export function readInfo(claim: unknown): string {
  */
 function readChannels(claim: unknown): Pick<Grants, 'subscribe' | 'publish'> {
   if (Array.isArray(claim)) return { subscribe: readPatterns(claim), publish: readPatterns(claim) };
-  if (typeof claim !== 'object') throw new HalodError('unauthorized', 'the channels claim is malformed');
+  if (typeof claim !== 'object')
+    throw invalid(`its channels must be a list, or an object with sub and pub, not ${typeOf(claim)}`);
   const { sub, pub } = claim as { sub?: unknown; pub?: unknown };
   return { subscribe: readPatterns(sub ?? []), publish: readPatterns(pub ?? []) };
 }
 
 function readPatterns(value: unknown): readonly string[] {
   const fits = (pattern: unknown) => typeof pattern === 'string' && pattern.length <= LIMITS.channelBytesMax;
-  if (!Array.isArray(value) || value.length > PATTERNS_MAX || !value.every(fits)) {
-    throw new HalodError('unauthorized', 'the channels claim is malformed');
-  }
+  if (!Array.isArray(value)) throw invalid(`sub and pub in its channels must be lists, not ${typeOf(value)}`);
+  if (value.length > PATTERNS_MAX)
+    throw invalid(`its channels has ${value.length} patterns, and may have ${PATTERNS_MAX}`);
+  if (!value.every(fits))
+    throw invalid(`each pattern in its channels must be a string of at most ${LIMITS.channelBytesMax} characters`);
   return value as string[];
 }
