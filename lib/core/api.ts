@@ -1,6 +1,6 @@
 /** The types that the node core (node.ts) shares with its drivers: transports, HTTP and links. */
 import type { GapReason } from '../wire/client.js';
-import type { ErrorBody } from '../wire/errors.js';
+import type { ErrorBody, HalodError } from '../wire/errors.js';
 import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import type { Position } from '../wire/position.js';
 import type { CommitWatcher, JournalPort } from './channel/ports.js';
@@ -127,6 +127,8 @@ export interface NodePorts {
   readonly commits?: CommitWatcher;
   /** `revocations.all` has changed, and should be stored. */
   revocationsChanged?(): void;
+  /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
+  readonly onRefusal?: (user: string, error: HalodError) => void;
   /** A socket leaves the set when it closes. */
   openSockets?(): ReadonlySet<OpenSocket> | undefined;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */

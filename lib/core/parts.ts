@@ -157,7 +157,7 @@ export class Parts {
     this.earlyInterests = this.#createEarlyInterests(feedPorts);
     this.publishRouter = this.#createPublishRouter(feedPorts);
     this.revocations = new Revocations(() => ports.wallNow(), options.tokenLifetimeMs);
-    this.permissions = new Permissions(this.revocations);
+    this.permissions = new Permissions(this.revocations, ports.onRefusal);
     this.revocationSpread = this.#createSpread();
     this.presence = this.#createPresence(feedPorts);
     this.balance = this.#createBalance();

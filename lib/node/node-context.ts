@@ -10,6 +10,7 @@ import type { Origins } from './auth/origin.js';
 import type { PublishHook } from './auth/publish-hook.js';
 import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
+import type { ClientMistakes } from './client-mistakes.js';
 import type { DirectUrls } from './direct-urls.js';
 import type { Quotas } from './limits/quotas.js';
 import type { SourceList } from './sources/status.js';
@@ -32,6 +33,7 @@ export interface NodeContext {
   readonly unreached: { watches(channel: string): boolean; onTaken(user: string, entry: Entry): void };
   readonly revoker: Revoker;
   readonly origins: Origins;
+  readonly mistakes: ClientMistakes;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
   readonly directUrls: DirectUrls | null;
   readonly random: Random;

@@ -26,10 +26,11 @@ export class Stats {
   closedSilent = 0;
   /** Frames from clients that could not be parsed. */
   badFrames = 0;
-  /** Requests refused because of their origin, their token, a missing or wrong API key, or a quota. */
+  /** Requests refused because of their origin, their token, a missing or wrong API key, a channel to read, or a quota. */
   refusedOrigins = 0;
   refusedTokens = 0;
   refusedKeys = 0;
+  refusedChannels = 0;
   refusedLimits = 0;
   internalErrors = 0;
   httpRequests = 0;

@@ -61,7 +61,7 @@ export function checkForTypos(kind: string, names: Iterable<string>, known: read
 }
 
 /** Names that are one slip away from a known one, but are words of their own. */
-const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
+export const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
 
 function isTypo(name: string, meant: string): boolean {
   if (Math.abs(name.length - meant.length) > 1 || COMMON_NAMES.includes(name)) return false;

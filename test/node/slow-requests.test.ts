@@ -11,6 +11,7 @@ import type { AppendRequest } from '../../lib/core/types.js';
 import { AppGate } from '../../lib/node/auth/app-gate.js';
 import { Authenticator } from '../../lib/node/auth/authenticator.js';
 import { Boundary } from '../../lib/node/boundary.js';
+import { ClientMistakes } from '../../lib/node/client-mistakes.js';
 import { HttpListener } from '../../lib/node/http/http-listener.js';
 import { Quotas } from '../../lib/node/limits/quotas.js';
 import type { NodeContext } from '../../lib/node/node-context.js';
@@ -46,6 +47,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
     options,
     stats,
     authenticator,
+    mistakes: new ClientMistakes(stats, () => {}),
     origins: { check: () => {} },
     random: { name: () => 'name' },
     publishHook: { appliesTo: () => false },

@@ -2,6 +2,7 @@
 
 import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/node.js';
+import { ClientMistakes } from '../client-mistakes.js';
 import type { Identity } from '../identity.js';
 import { Quotas } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
@@ -67,8 +68,11 @@ export class AccessControl {
   /** What access control adds to the context shared by the node's parts. */
   contextParts(
     self: Identity,
-  ): Pick<NodeContext, 'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker'> {
-    const { stats, core } = this.#ports;
+  ): Pick<
+    NodeContext,
+    'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker' | 'mistakes'
+  > {
+    const { stats, core, warn } = this.#ports;
     const quotas = new Quotas(this.#options, this.#ports);
     const origins = new Origins(this.#options, this.#gate.authenticates, this.#authenticator, self, stats, core);
     return {
@@ -79,6 +83,7 @@ export class AccessControl {
       origins,
       quotas,
       revoker: this.revoker,
+      mistakes: new ClientMistakes(stats, warn),
     };
   }
 }

@@ -28,6 +28,7 @@ const COUNTERS: readonly (readonly [name: string, help: string, from: CounterNam
     ['halod_refused_total', 'Requests refused', 'refusedOrigins', { why: 'origin' }],
     ['halod_refused_total', 'Requests refused', 'refusedTokens', { why: 'token' }],
     ['halod_refused_total', 'Requests refused', 'refusedKeys', { why: 'key' }],
+    ['halod_refused_total', 'Requests refused', 'refusedChannels', { why: 'channel' }],
     ['halod_refused_total', 'Requests refused', 'refusedLimits', { why: 'limit' }],
     ['halod_internal_errors_total', 'Unexpected errors, each of which closed a connection', 'internalErrors'],
     ['halod_http_requests_total', 'HTTP requests', 'httpRequests'],

@@ -9,7 +9,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
-import { checkForTypos, checkNames } from '../../wire/nearest.js';
+import { checkNames } from '../../wire/nearest.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
@@ -199,8 +199,8 @@ export class Router {
       throw new HalodError('not-found', `${path} is only served at the admin port of this node (--admin-port)`);
     }
     // monitoring tools may add parameters of their own to other paths, such as /metrics
-    const check = method === 'DELETE' ? checkNames : checkForTypos;
-    if (path.startsWith('/v1/')) check('query parameter', target.query.keys(), [...query, ...COMMON_QUERY]);
+    const check = method === 'DELETE' ? checkNames : this.#context.mistakes.checkNames;
+    if (path.startsWith('/v1/')) check('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
     return route.handle({ request, response, target, rest, quotas: [] });
   }
 
@@ -256,7 +256,8 @@ export class Router {
     if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
       // `forbidden` if another token or a login could allow it
       const dependsOnUser = context.authenticator.requiresTokens || context.gate.authenticates;
-      if (dependsOnUser) throw new HalodError('forbidden', 'this client may not publish');
+      const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
+      if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
       throw new HalodError('unauthorized', 'publishing needs the API key');
     }
     await publish(await readBody(request, call.quotas), access, call.quotas, response, context);
@@ -291,9 +292,7 @@ export class Router {
     const { request, response, target } = call;
     const hasBody = request.method === 'POST';
     const access = await this.#admit(call, hasBody ? announcedBytes(request) : 0);
-    const body = hasBody
-      ? parseSubscriptions(await readBody(request, call.quotas), this.#context.options.clientChannels)
-      : undefined;
+    const body = hasBody ? parseSubscriptions(await readBody(request, call.quotas), this.#context) : undefined;
     const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
     // it counts as the number of requests that these channels would take without a body
     for (const quota of call.quotas)
@@ -417,7 +416,8 @@ export class Router {
   /** Returns the channel of the call. @throws HalodError `forbidden` if the caller may not read it */
   #checkChannel(call: Call, access: Access): string {
     const channel = channelFrom(call.rest, call.target.query);
-    if (!this.#context.core.permissions.maySubscribe(access, channel)) throw plainError('forbidden');
+    const { permissions } = this.#context.core;
+    if (!permissions.maySubscribe(access, channel)) throw permissions.refuseReading(access, channel);
     return channel;
   }
 }

@@ -3,8 +3,8 @@ import { parseAfter } from '../../wire/after.js';
 import type { After, PresenceRequest } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel } from '../../wire/names.js';
-import { checkForTypos } from '../../wire/nearest.js';
 import { readPresenceRequest } from '../../wire/presence-request.js';
+import type { NodeContext } from '../node-context.js';
 import { parseObject } from './request.js';
 
 export interface Subscriptions {
@@ -16,8 +16,11 @@ export interface Subscriptions {
 }
 
 /** @throws HalodError */
-export function parseSubscriptions(body: string, channelsMax: number): Subscriptions {
-  const { channels, waitMs } = parseObject(body);
+export function parseSubscriptions(body: string, { options, mistakes }: NodeContext): Subscriptions {
+  const channelsMax = options.clientChannels;
+  const fields = parseObject(body);
+  mistakes.noteNames('field', Object.keys(fields), ['channels', 'waitMs']);
+  const { channels, waitMs } = fields;
   // one more for the user's own channel
   if (!Array.isArray(channels) || channels.length > channelsMax + 1) {
     throw new HalodError('bad-request', `channels must be a list of at most ${channelsMax} objects`);
@@ -31,7 +34,7 @@ export function parseSubscriptions(body: string, channelsMax: number): Subscript
     const { channel, after = 'now', presence: wanted } = (item ?? {}) as Record<string, unknown>;
     if (typeof channel !== 'string') throw new HalodError('bad-channel', 'each item of channels needs a field channel');
     checkChannel(channel);
-    checkForTypos('field', Object.keys(item), ['channel', 'after', 'presence']);
+    mistakes.checkNames('field', Object.keys(item), ['channel', 'after', 'presence']);
     if (typeof after !== 'string') throw new HalodError('bad-position', 'after must be a string');
     parseAfter(after);
     starts.set(channel, after);

@@ -1,0 +1,30 @@
+/** Says in words why a client may not read a channel or publish to it. It tells the client nothing about other users. */
+import { isForApps, isOfSource, mayPublish, maySubscribe } from '../session/grants.js';
+import type { Action, Grants } from '../session/types.js';
+
+/** A token may have hundreds of patterns. */
+const PATTERNS_SHOWN = 5;
+
+/** Call it only for an action that is refused. */
+export function whyRefused(
+  { user, grants }: { readonly user: string; readonly grants: Grants },
+  action: Action,
+  channel: string,
+): string {
+  if (isOfSource(channel)) return 'only the nodes use it';
+  const patterns = grants[action];
+  const hasToken = grants.issuedAt !== undefined;
+  const isOthers = channel.startsWith('@') && channel !== `@${user}`;
+  const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
+  const isUndecided = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
+  if (isGranted && !isUndecided) return 'the user was kicked from it';
+  if (hasToken && !isGranted && patterns !== 'all') {
+    const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
+    const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));
+    const hint = isOthers || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
+    return `its token allows ${patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`}${hint}`;
+  }
+  if (isForApps(channel)) return 'it is for apps';
+  if (isOthers && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";
+  return isGranted ? 'the application does not allow it' : 'that needs a token or the API key';
+}

@@ -1,0 +1,58 @@
+/** Tells operators what clients and apps ask for in vain. Anyone can cause these warnings, so their number is limited. */
+import type { HalodError } from '../wire/errors.js';
+import { meantName } from '../wire/misspelling.js';
+import { COMMON_NAMES, checkForTypos } from '../wire/nearest.js';
+import type { Stats } from './stats.js';
+
+const REFUSALS_MAX = 20;
+const REFUSALS_WINDOW_MS = 60_000;
+/** Each unknown name is looked at once, and no more than this many. */
+const NAMES_MAX = 1_000;
+const NAME_LENGTH_MAX = 40;
+
+export class ClientMistakes {
+  readonly #stats: Stats;
+  readonly #warn: (text: string) => void;
+  readonly #seenNames = new Set<string>();
+  /** Refusals since `#refusalsSince`. */
+  #refusals = 0;
+  #refusalsSince = Number.NEGATIVE_INFINITY;
+
+  constructor(stats: Stats, warn: (text: string) => void) {
+    this.#stats = stats;
+    this.#warn = warn;
+  }
+
+  /** A client may not read a channel. */
+  readonly onRefusal = (user: string, { code, message }: HalodError): void => {
+    this.#stats[code === 'too-many' ? 'refusedLimits' : 'refusedChannels']++;
+    const now = performance.now();
+    if (now - this.#refusalsSince > REFUSALS_WINDOW_MS) [this.#refusals, this.#refusalsSince] = [0, now];
+    if (++this.#refusals > REFUSALS_MAX) return;
+    const who = user === '' ? 'an anonymous client' : `user ${JSON.stringify(user)}`;
+    const rest = this.#refusals === REFUSALS_MAX ? ' (further refusals of this minute are only counted)' : '';
+    this.#warn(`refused ${who}: ${message}${rest}`);
+  };
+
+  /**
+   * Like `checkForTypos`, and warns once of each other misspelling. Those are not refused, because earlier releases accept them.
+   * @throws HalodError `bad-request`
+   */
+  readonly checkNames = (kind: string, names: readonly string[], known: readonly string[]): void => {
+    checkForTypos(kind, names, known);
+    this.noteNames(kind, names, known);
+  };
+
+  /** Warns once of each misspelling. */
+  noteNames(kind: string, names: readonly string[], known: readonly string[]): void {
+    for (const name of names) {
+      if (known.includes(name) || COMMON_NAMES.includes(name) || name.length > NAME_LENGTH_MAX) continue;
+      const key = `${kind} ${name} ${known}`;
+      if (this.#seenNames.has(key) || this.#seenNames.size >= NAMES_MAX) continue;
+      this.#seenNames.add(key);
+      const meant = meantName(name, known);
+      if (meant === undefined) continue;
+      this.#warn(`the ${kind} ${JSON.stringify(name)} of an HTTP request is ignored; did you mean ${meant}?`);
+    }
+  }
+}
