@@ -39,7 +39,18 @@ export type Middleware = (request: any, response: any, next: (error?: unknown) =
 /** With `socket`, the third argument of `authorize` is the name of a socket. */
 export type AppAction = Action | 'socket';
 
-export type Authorize = (who: Who, action: AppAction, channel: string) => boolean | Promise<boolean>;
+/**
+ * An `AppAction` that the compiler also accepts as `'subscribe' | 'publish'`, because programs that are older than sockets pass it
+ * on as that. TypeScript relates a generic conditional type both through its result for `string` and through its branches.
+ */
+type AskedAction<A extends string> = A extends unknown ? (string extends A ? Action : A & AppAction) : never;
+
+/** With sockets, declare the parameter as `action: Action`, so that the compiler notices where `socket` is not handled. */
+export type Authorize = <A extends string>(
+  who: Who,
+  action: AskedAction<A>,
+  channel: string,
+) => boolean | Promise<boolean>;
 
 export interface AboutMessage {
   /** The same when the client tries again. */

@@ -190,6 +190,12 @@ export class TypeLines {
   #variantsOf(given: ts.Type): readonly ts.Type[] {
     if (this.#isOfLibrary(given)) return [given];
     if (given.isUnion()) return given.types.flatMap((type) => this.#variantsOf(type));
+    const word = given.isIntersection() ? given.types.find((part) => part.isLiteral()) : undefined;
+    if (word !== undefined) return [word];
+    if (given.flags & ts.TypeFlags.Conditional) {
+      const { trueType, falseType } = (given as ts.ConditionalType).root.node;
+      return [trueType, falseType].flatMap((branch) => this.#variantsOf(this.#checker.getTypeFromTypeNode(branch)));
+    }
     if (!(given.flags & ts.TypeFlags.Instantiable) || given.flags & ts.TypeFlags.StringLike)
       return given.flags & ts.TypeFlags.Never ? [] : [given];
     // the argument of a listener, which the type of its emitter's events spells out
