@@ -1,6 +1,5 @@
 /** What a family of simulations gives the driver (driver.ts). Each family exports it as `FAMILY` from its own family.ts. */
 import type { Edit } from './edited.js';
-import type { Fault } from './world-faults.js';
 
 export type Print = (line: string) => void;
 
@@ -8,7 +7,8 @@ export type Print = (line: string) => void;
 export interface SimScenario {
   readonly seed: number;
   readonly profile: string;
-  readonly faults: readonly Fault[];
+  /** What a failing run is reduced to. A family may list the operations of its users here too. */
+  readonly faults: readonly { readonly at: number; readonly kind: string }[];
 }
 
 export interface SimViolation {

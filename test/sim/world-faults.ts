@@ -54,7 +54,7 @@ export function endOf(fault: Fault): number {
   return 'forMs' in fault ? fault.at + fault.forMs : fault.at;
 }
 
-export function describeFault(fault: Fault): string {
+export function describeFault(fault: { readonly at: number; readonly kind: string }): string {
   const { at, kind, ...rest } = fault;
   return `${(at / 1000).toFixed(3)}s ${kind} ${JSON.stringify(rest)}`;
 }

@@ -55,7 +55,7 @@ export class SimProcess {
   readonly host: number;
   readonly program: Program;
   /** The process's own clock minus the time of the world. */
-  readonly clockOffset: number;
+  clockOffset: number;
   alive = true;
   stalledUntil = 0;
   /** Calls to the program that wait until a stall is over. */

@@ -58,6 +58,8 @@ const EPOCH_MS = 1_700_000_000_000;
 
 export class World {
   now = 0;
+  /** The sum of all jumps of the clocks, which `now` does not include. */
+  jumpedMs = 0;
   readonly hosts: Host[] = [];
   /** URLs that do not simply lead to one host. They may change during a run. */
   readonly routes = new Map<string, Route>();
@@ -181,8 +183,18 @@ export class World {
     return true;
   }
 
+  /** Puts all clocks forward, as if every process had been suspended for this long. */
+  jump(ms: number): void {
+    this.jumpedMs += ms;
+    for (const { process } of this.hosts) {
+      if (!process) continue;
+      process.clockOffset += ms;
+      if (process.stalledUntil <= this.now) this.#wake(process, process.wakeScheduledAt);
+    }
+  }
+
   wallClockOf(index: number): number {
-    return EPOCH_MS + this.now + (this.hosts[index] as Host).skewMs;
+    return EPOCH_MS + this.jumpedMs + this.now + (this.hosts[index] as Host).skewMs;
   }
 
   /** Calls the program of this process through `run`, then schedules its next wake-up. */

@@ -7,15 +7,13 @@ import { ChannelMembers, type MembersChange } from '../../../lib/client/core/cha
 import { ClientCore } from '../../../lib/client/core/core.js';
 import type { ExportedState } from '../../../lib/client/core/ports.js';
 import { startWithLast } from '../../../lib/wire/after.js';
-import type { ClientMessage, ServerMessage, WireMessage } from '../../../lib/wire/client.js';
-import { CLOSED_ABNORMALLY } from '../../../lib/wire/errors.js';
-import { fieldsOfKind } from '../../../lib/wire/message-kind.js';
+import type { ServerMessage, WireMessage } from '../../../lib/wire/client.js';
 import type { Presence } from '../../../lib/wire/queries.js';
 import { entryOf, type HistoryBody } from '../checkers/history.js';
 import type { StateWrite } from '../checkers/state.js';
-import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
+import type { ProcessPorts, Program } from '../world-hosts.js';
+import { ConnectedProgram } from './client-connections.js';
 import { KeyUser } from './key-users.js';
-import type { StreamMessage } from './node-program.js';
 
 export interface ClientPlan {
   /** '' for an anonymous client. */
@@ -64,25 +62,11 @@ const TYPING = '{"typing":true}';
 /** Clients publish nothing for this long after their start, so that all readers can subscribe first. */
 export const FIRST_PUBLISH_DELAY_MS = 100;
 
-/** A connection of the client core to a node. */
-interface Stream {
-  readonly url: string;
-  /** The node's id, once the link to it is up. */
-  peer: string | undefined;
-}
-
-export class ClientProgram implements Program {
-  readonly id: string;
-  readonly generation: number;
+export class ClientProgram extends ConnectedProgram implements Program {
   readonly keys: KeyUser | null;
   readonly #plan: ClientPlan;
   readonly #world: ClientWorld;
-  readonly #ports: ProcessPorts;
-  #core: ClientCore;
-  readonly #streams = new Map<number, Stream>();
-  /** URLs to dial at the end of the turn. */
-  #dials: string[] = [];
-  #flushWanted = false;
+  protected core: ClientCore;
   #publishAt = 0;
   #publisherNumber = 0;
   /** Publisher and channel → number of the newest message. */
@@ -100,18 +84,16 @@ export class ClientProgram implements Program {
   #remounts = 0;
 
   constructor(plan: ClientPlan, world: ClientWorld, ports: ProcessPorts) {
+    super(ports);
     this.#plan = plan;
     this.#world = world;
-    this.#ports = ports;
-    this.id = `client-${ports.host}`;
-    this.generation = 1;
     this.keys = plan.usesKeys ? new KeyUser(plan.user, world.stateWrites!, ports.random) : null;
     this.#publisher = `${this.id}.0`;
-    this.#core = this.#newCore(undefined);
+    this.core = this.#newCore(undefined);
   }
 
   get pending(): number {
-    return this.#core.pending;
+    return this.core.pending;
   }
 
   get isAway(): boolean {
@@ -120,12 +102,12 @@ export class ClientProgram implements Program {
 
   /** The members of the channel, as the application sees them. */
   presenceIn(channel: string): Presence | undefined {
-    return this.#core.readers.membersOf(channel)?.presence;
+    return this.core.readers.membersOf(channel)?.presence;
   }
 
   get isReading(): boolean {
-    const isConnected = this.#core.state.state === 'connected';
-    return isConnected && this.#plan.reads.every((channel) => this.#core.readers.positionOf(channel) !== undefined);
+    const isConnected = this.core.state.state === 'connected';
+    return isConnected && this.#plan.reads.every((channel) => this.core.readers.positionOf(channel) !== undefined);
   }
 
   get #reader(): string {
@@ -133,67 +115,30 @@ export class ClientProgram implements Program {
   }
 
   start(now: number): void {
-    this.#publishAt = now + FIRST_PUBLISH_DELAY_MS + this.#ports.random.next() * this.#plan.everyMs;
+    this.#publishAt = now + FIRST_PUBLISH_DELAY_MS + this.ports.random.next() * this.#plan.everyMs;
     this.#subscribe(now);
-    this.#endTurn(now);
+    this.endTurn(now);
   }
 
   tick(now: number): void {
     if (this.#awayUntil > 0) {
       if (now >= this.#awayUntil) this.#restart(now);
     } else {
-      this.#core.tick(now);
+      this.core.tick(now);
       if (now >= this.#publishAt && this.#plan.writes.length > 0) this.#publish(now);
     }
-    this.#endTurn(now);
+    this.endTurn(now);
   }
 
   nextWakeAt(): number {
     if (this.#awayUntil > 0) return this.#awayUntil;
     const publishAt = this.#plan.writes.length > 0 ? this.#publishAt : Number.POSITIVE_INFINITY;
-    return Math.min(this.#core.nextWakeAt(), publishAt);
+    return Math.min(this.core.nextWakeAt(), publishAt);
   }
 
-  onLinkUp(peer: string, _generation: number, now: number, dialed?: string): void {
-    for (const [conn, stream] of this.#streams) {
-      if (stream.peer !== undefined || stream.url !== dialed) continue;
-      stream.peer = peer;
-      this.#core.onOpen(conn, now);
-    }
-    this.#endTurn(now);
-  }
-
-  onLinkDown(peer: string, _why: DownReason, now: number): void {
-    for (const [conn, stream] of [...this.#streams]) {
-      if (stream.peer !== peer) continue;
-      this.#streams.delete(conn);
-      this.#core.onClose(conn, CLOSED_ABNORMALLY, 'the connection broke', now);
-    }
-    this.#endTurn(now);
-  }
-
-  onDialFailed(url: string, _why: 'refused' | 'timeout' | 'self', now: number): void {
-    for (const [conn, stream] of [...this.#streams]) {
-      if (stream.peer !== undefined || stream.url !== url) continue;
-      this.#streams.delete(conn);
-      this.#core.onClose(conn, CLOSED_ABNORMALLY, 'no node answers', now);
-    }
-    this.#endTurn(now);
-  }
-
-  onMessage(from: string, message: unknown, now: number): void {
-    const m = message as StreamMessage;
-    if (this.#streams.get(m.conn)?.peer === from) {
-      if ('close' in m) {
-        this.#streams.delete(m.conn);
-        this.#core.onClose(m.conn, m.close, m.reason, now);
-      } else {
-        const message = JSON.parse(m.text) as ServerMessage;
-        if (message.type === 'message') this.#entry = entryOf(message.position);
-        this.#core.onMessage(m.conn, message, now);
-      }
-    }
-    this.#endTurn(now);
+  protected override onServerMessage(conn: number, message: ServerMessage, now: number): void {
+    if (message.type === 'message') this.#entry = entryOf(message.position);
+    super.onServerMessage(conn, message, now);
   }
 
   /**
@@ -205,18 +150,17 @@ export class ClientProgram implements Program {
     if (command === 'remount') return this.#remount(now);
     if (command.startsWith('state ')) return this.#setState(Number(command.slice('state '.length)), now);
     // a restart would lose publishes that have no answer yet
-    if (!command.startsWith('away ') || this.#awayUntil > 0 || this.#core.pending > 0) return;
-    this.#exported = this.#core.readers.export();
-    this.#core.close();
-    this.#streams.clear();
+    if (!command.startsWith('away ') || this.#awayUntil > 0 || this.core.pending > 0) return;
+    this.#exported = this.core.readers.export();
+    this.core.close();
     this.#awayUntil = now + Number(command.slice('away '.length));
-    this.#endTurn(now);
+    this.endTurn(now);
   }
 
   #setState(state: number, now: number): void {
     if (this.#awayUntil > 0) return;
-    for (const channel of this.#plan.reads) this.#core.readers.setState(channel, state, now);
-    this.#endTurn(now);
+    for (const channel of this.#plan.reads) this.core.readers.setState(channel, state, now);
+    this.endTurn(now);
   }
 
   #remount(now: number): void {
@@ -227,17 +171,17 @@ export class ClientProgram implements Program {
     for (const ch of reads) {
       this.#world.record({ kind: 'sub', client: this.#reader, ch, after: 'now' });
       for (let i = 0; i < 2; i++) {
-        this.#core.readers.unsubscribe(ch);
-        this.#core.subscribe(ch, startWithLast(this.#plan.last ?? 0));
+        this.core.readers.unsubscribe(ch);
+        this.core.subscribe(ch, startWithLast(this.#plan.last ?? 0));
       }
     }
-    this.#endTurn(now);
+    this.endTurn(now);
   }
 
   #restart(now: number): void {
     this.#awayUntil = 0;
     this.#startNewPublisher();
-    this.#core = this.#newCore(this.#exported);
+    this.core = this.#newCore(this.#exported);
     this.#subscribe(now);
   }
 
@@ -247,9 +191,9 @@ export class ClientProgram implements Program {
       if (this.keys === null)
         this.#world.record({ kind: 'sub', client: this.#reader, ch: channel, after: restored ? 'position' : 'now' });
       const members = this.#plan.presence ? new ChannelMembers(undefined, now) : null;
-      this.#core.subscribe(channel, restored ? undefined : startWithLast(this.#plan.last ?? 0), members);
+      this.core.subscribe(channel, restored ? undefined : startWithLast(this.#plan.last ?? 0), members);
     }
-    this.#core.start(now);
+    this.core.start(now);
   }
 
   /** The order between messages before and after a failure or restart is not guaranteed, so the history gets a new publisher. */
@@ -260,12 +204,12 @@ export class ClientProgram implements Program {
   }
 
   #publish(now: number): void {
-    this.#publishAt = now + this.#plan.everyMs * (0.5 + this.#ports.random.next());
-    if (!this.#world.isPublishing() || this.#core.pending >= this.#plan.window) return;
-    if (this.keys !== null) return this.keys.write(this.#core, now);
-    const ch = this.#plan.writes[Math.floor(this.#ports.random.next() * this.#plan.writes.length)]!;
+    this.#publishAt = now + this.#plan.everyMs * (0.5 + this.ports.random.next());
+    if (!this.#world.isPublishing() || this.core.pending >= this.#plan.window) return;
+    if (this.keys !== null) return this.keys.write(this.core, now);
+    const ch = this.#plan.writes[Math.floor(this.ports.random.next() * this.#plan.writes.length)]!;
     const { idShare = 0 } = this.#plan;
-    const hasId = idShare > 0 && this.#ports.random.next() < idShare;
+    const hasId = idShare > 0 && this.ports.random.next() < idShare;
     const publisherNumber = this.#publisherNumber;
     // messages with an id have no guaranteed order, so in the history they have a publisher of their own
     const p = hasId ? `${this.#publisher}/ids` : this.#publisher;
@@ -274,7 +218,7 @@ export class ClientProgram implements Program {
     const hash = `${p}/${ch}/${n}`;
     this.#world.record({ kind: 'pub-invoke', ch, p, n, hash, ...(hasId ? { unordered: true } : {}) });
     const data = JSON.stringify({ p, n, hash });
-    this.#core.publish(
+    this.core.publish(
       { channel: ch, data, ...(hasId ? { id: hash } : {}) },
       (outcome) => {
         if (!('error' in outcome)) {
@@ -300,23 +244,7 @@ export class ClientProgram implements Program {
         publishDeadlineMs: this.#world.publishDeadlineMs,
       },
       {
-        random: this.#ports.random,
-        open: (conn, url) => {
-          this.#streams.set(conn, { url, peer: undefined });
-          this.#dials.push(url);
-        },
-        send: (conn, message) => this.#send(conn, message),
-        close: (conn, code, reason) => {
-          const stream = this.#streams.get(conn);
-          this.#streams.delete(conn);
-          if (stream?.peer !== undefined) {
-            this.#ports.send(stream.peer, stream.url, { conn, close: code, reason } satisfies StreamMessage);
-          }
-        },
-        flushSoon: () => {
-          this.#flushWanted = true;
-        },
-        requestToken: () => undefined,
+        ...this.connectionPorts(),
         onState: (state) => record({ kind: 'state', client: this.id, state: state.state, reason: state.reason }),
         onMessage: (ch, m) => (this.keys === null ? this.#onMessage(ch, m) : this.keys.onMessage(ch, m)),
         onGap: ({ channel, reason, position }) =>
@@ -335,12 +263,6 @@ export class ClientProgram implements Program {
     );
   }
 
-  #send(conn: number, message: ClientMessage): void {
-    const stream = this.#streams.get(conn);
-    if (stream?.peer === undefined) return;
-    this.#ports.send(stream.peer, stream.url, { conn, text: textOf(message) } satisfies StreamMessage);
-  }
-
   #onMessage(ch: string, m: WireMessage): void {
     if (m.delete) return;
     if (m.keep === false) return this.#world.record({ kind: 'node', node: this.id, event: 'typing' });
@@ -350,31 +272,12 @@ export class ClientProgram implements Program {
   }
 
   /** Publishes the typing notices, and does what the core has requested in this turn. */
-  #endTurn(now: number): void {
-    if (this.#awayUntil === 0) this.keys?.load(this.#core, now);
+  protected override endTurn(now: number): void {
+    if (this.#awayUntil === 0) this.keys?.load(this.core, now);
     for (const ch of this.#typingIn.splice(0)) {
       if (this.#awayUntil === 0)
-        this.#core.publish({ channel: ch, data: TYPING, kind: 'ephemeral' }, () => undefined, now);
+        this.core.publish({ channel: ch, data: TYPING, kind: 'ephemeral' }, () => undefined, now);
     }
-    // a flush may request another one; the limit prevents an endless loop
-    for (let round = 0; round < 8 && (this.#flushWanted || this.#dials.length > 0); round++) {
-      const dials = this.#dials;
-      this.#dials = [];
-      for (const url of dials) this.#ports.dial(url);
-      if (!this.#flushWanted) continue;
-      this.#flushWanted = false;
-      if (this.#awayUntil === 0) this.#core.flush(now);
-    }
+    super.endTurn(now);
   }
-}
-
-/** Encodes a message like the real transports. The data of a publish is already JSON text. */
-function textOf(message: ClientMessage): string {
-  if (message.type !== 'publish') return JSON.stringify(message);
-  const { messages, ...rest } = message;
-  const items = messages.map(({ data, kind, ...item }) => {
-    if (typeof data !== 'string') throw new Error('the simulated clients publish JSON');
-    return `${JSON.stringify({ ...item, ...fieldsOfKind(kind) }).slice(0, -1)},"data":${data}}`;
-  });
-  return `${JSON.stringify(rest).slice(0, -1)},"messages":[${items.join()}]}`;
 }

@@ -1,0 +1,55 @@
+/** The calls of an app to one node, as over HTTP. They use only the outer API of the core. */
+import { historyAnswer } from '../../../lib/core/history/history-answer.js';
+import type { Core } from '../../../lib/core/node.js';
+import type { AppendResult } from '../../../lib/wire/entry.js';
+import { HalodError } from '../../../lib/wire/errors.js';
+import { DeliveryNodeProgram } from '../delivery/node-program.js';
+import { type Door, itemOf, NO_CONNECTION, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import { textsIn, type Write } from '../model/history.js';
+import type { World } from '../world.js';
+import { READ_LIMIT } from './user-program.js';
+
+const DELAY_MS = 0.5;
+
+export class NodeDoor implements Door {
+  readonly #world: World;
+  readonly #host: number;
+
+  constructor(world: World, host: number) {
+    this.#world = world;
+    this.#host = host;
+  }
+
+  write(write: Write, done: (answer: WriteAnswer) => void): void {
+    if (this.#world.hosts[this.#host]!.process === undefined) return done(NO_CONNECTION);
+    const { id, ...item } = itemOf(write);
+    const onResult = (result: AppendResult): void =>
+      this.#later(() => done(result.ok ? result : new HalodError(result.code, result.message)));
+    this.call((core, now) => {
+      const message = { ...item, user: write.user, explicitId: id ?? core.newId(), publisher: '', seq: 0 };
+      core.publish({ ...message, firstTriedAt: now, done: onResult }, now);
+    });
+  }
+
+  read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
+    const answer: Parameters<Core['history']>[3] = (result) => {
+      if (!result.ok) return;
+      const texts = historyAnswer(result.value, ({ data }) => textsIn(data)).messages.flat();
+      this.#later(() => done(texts));
+    };
+    this.call((core, now) => core.history(channel, kind === 'state' ? kind : '', READ_LIMIT, answer, now));
+  }
+
+  /** The call waits while the node is stalled, and is lost if it does not run. */
+  call(run: (core: Core, now: number) => void): void {
+    const world = this.#world;
+    const { process } = world.hosts[this.#host]!;
+    const program = process?.program;
+    if (!(program instanceof DeliveryNodeProgram)) return;
+    this.#later(() => world.deliver(process!, () => program.withCore(run, world.now + process!.clockOffset)));
+  }
+
+  #later(run: () => void): void {
+    this.#world.at(this.#world.now + DELAY_MS, run);
+  }
+}

@@ -1,0 +1,193 @@
+/** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
+import { ruleOf } from '../../../lib/core/channel/options.js';
+import { TIMINGS } from '../../../lib/core/membership/options.js';
+import { DeliveryNodeProgram } from '../delivery/node-program.js';
+import type { Print, SimViolation } from '../family.js';
+import { Callers } from '../model/callers.js';
+import { describeHistory, type History, NEVER, type Outage, textsIn } from '../model/history.js';
+import { judge } from '../model/rules.js';
+import { USERS } from '../model/workload.js';
+import { LAN } from '../network-options.js';
+import { World } from '../world.js';
+import type { ProcessPorts, Program } from '../world-hosts.js';
+import { NodeDoor } from './node-door.js';
+import { type JudgeFault, type JudgeScenario, MEET_MS, NODES_MAX, type Step, USERS_START_MS } from './scenario.js';
+import { UserProgram } from './user-program.js';
+
+export interface JudgeOutcome {
+  readonly scenario: JudgeScenario;
+  readonly violations: readonly SimViolation[];
+  readonly hash: string;
+  readonly history: History;
+}
+
+/** After the last answer: bound keys have followed their holders, and readers have everything. */
+const SETTLE_MS = 9_000;
+const REST_MS = 16.5 * 60_000;
+/** A client gives up after 30 s. */
+const ANSWER_MS = 40_000;
+
+export function runJudge(scenario: JudgeScenario, print?: Print): JudgeOutcome {
+  return new JudgeRun(scenario, print).run();
+}
+
+class JudgeRun {
+  readonly #scenario: JudgeScenario;
+  readonly #print: Print | undefined;
+  readonly #world: World;
+  readonly #callers: Callers;
+  readonly #violations: SimViolation[] = [];
+  /** The hosts of all nodes that were ever started. */
+  readonly #members: number[];
+  /** The hosts whose nodes are down or leave. */
+  readonly #stopped = new Set<number>();
+
+  constructor(scenario: JudgeScenario, print: Print | undefined) {
+    this.#scenario = scenario;
+    this.#print = print;
+    this.#members = Array.from({ length: scenario.nodes }, (_, i) => i);
+    const world = new World({
+      seed: scenario.seed,
+      hosts: NODES_MAX + USERS.length,
+      network: { ...LAN, lossMode: 'break', killLosesSuffix: true },
+      program: (ports) => this.#newProgram(ports),
+    });
+    this.#world = world;
+    this.#callers = new Callers({
+      now: () => this.#time,
+      after: (ms, run) => world.at(world.now + ms, run),
+      client: (user) => world.hosts[NODES_MAX + USERS.indexOf(user as 'ann')]!.process!.program as UserProgram,
+      node: (number) => new NodeDoor(world, this.#members[number % this.#members.length]!),
+    });
+  }
+
+  run(): JudgeOutcome {
+    const [world, scenario, { history }] = [this.#world, this.#scenario, this.#callers];
+    const { options, nodes, timing } = scenario;
+    for (const host of this.#members) world.at(host * 20, () => world.start(host));
+    for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(NODES_MAX + i));
+    for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
+    try {
+      world.run(scenario.endsAt + 1);
+      const isBusy = () => this.#stopped.size > 0 || this.#callers.unanswered > 0;
+      for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
+      if (isBusy()) this.#violations.push({ rule: 'available', what: 'a call has no answer, or a drain no end' });
+      const calmAt = Math.max(0, ...history.outages.map(({ to }) => to)) + MEET_MS[timing];
+      this.#lookAfter(SETTLE_MS + (isBusy() ? 0 : Math.max(0, calmAt - this.#time)));
+      if (scenario.rests) this.#lookAfter(REST_MS);
+      const limitsOf = (channel: string) => ruleOf(options, channel).history;
+      const settings = { acks: options.acks, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
+      this.#violations.push(...judge(history, { ...settings, meetMs: MEET_MS[timing] }));
+    } catch (error) {
+      this.#violations.push({ rule: 'crash', what: error instanceof Error ? error.stack! : String(error) });
+    }
+    if (this.#print) for (const line of describeHistory(history)) this.#print(line);
+    return { scenario, violations: this.#violations, hash: world.trace.hash, history };
+  }
+
+  get #time(): number {
+    return this.#world.now + this.#world.jumpedMs;
+  }
+
+  #newProgram(ports: ProcessPorts): Program {
+    const { nodes, options, timing, relay } = this.#scenario;
+    const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
+    if (ports.host >= NODES_MAX)
+      return new UserProgram(USERS[ports.host - NODES_MAX]!, urls, relay, this.#world, ports);
+    const log = (host: number, topic: string, text: string): void => {
+      this.#print?.(`${(this.#time / 1_000).toFixed(3)}s node ${host} ${topic}: ${text}`);
+      if (topic === 'misbehaved') this.#violations.push({ rule: topic, what: `node ${host}: ${text}` });
+    };
+    const settings = { slots: options.slots, channels: options, timing: TIMINGS[timing], seeds: urls };
+    return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal: true, log }, ports);
+  }
+
+  #take(step: Step): void {
+    if (step.kind === 'backup') return this.#inspectNodes();
+    if (!('channel' in step)) return this.#inject(step);
+    const { at: _, ...operation } = step;
+    this.#callers.perform(operation);
+  }
+
+  #inject(fault: JudgeFault): void {
+    const world = this.#world;
+    if (fault.kind === 'jump') {
+      const outage = this.#begin('unreachable', this.#members);
+      world.jump(fault.ms);
+      outage.to = this.#time;
+    } else if (fault.kind === 'grow') {
+      this.#members.push(...fault.nodes);
+      for (const host of fault.nodes) world.start(host);
+      this.#begin('joining', fault.nodes).to = this.#time;
+    } else if (fault.kind === 'cut' || fault.kind === 'stall') {
+      const outage = this.#begin('unreachable', fault.nodes);
+      world.at(world.now + fault.forMs, () => {
+        outage.to = this.#time;
+      });
+      if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.resets);
+      else for (const host of fault.nodes) world.stall(host, fault.forMs);
+    } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs);
+  }
+
+  #cut(nodes: readonly number[], forMs: number, resets: boolean): void {
+    const world = this.#world;
+    const others = Array.from({ length: NODES_MAX }, (_, i) => i).filter((host) => !nodes.includes(host));
+    if (resets) for (const a of nodes) for (const b of others) world.network.break(a, b);
+    world.inject({ at: world.now, kind: 'partition', groups: [nodes, others], forMs });
+  }
+
+  /** The node starts again after `forMs`, but not before it has left. */
+  #stop(host: number, how: 'kill' | 'wipe' | 'drain', forMs: number): void {
+    const world = this.#world;
+    if (!this.#members.includes(host) || this.#stopped.has(host)) return;
+    this.#stopped.add(host);
+    const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host]);
+    if (how === 'drain') new NodeDoor(world, host).call((core, now) => core.drain(now));
+    else world.stop(host, 'kill');
+    if (how === 'wipe') world.hosts[host]!.disk = new Map();
+    const restart = (): void => {
+      if (world.hosts[host]!.process !== undefined) return world.at(world.now + 200, restart);
+      world.start(host);
+      this.#stopped.delete(host);
+      outage.to = this.#time;
+    };
+    world.at(world.now + forMs, restart);
+  }
+
+  #begin(kind: Outage['kind'], hosts: readonly number[]): Outage {
+    const outage = { kind, nodes: hosts.map(String), from: this.#time, to: NEVER };
+    this.#callers.history.outages.push(outage);
+    return outage;
+  }
+
+  /** Waits, and then reads everything everywhere. */
+  #lookAfter(ms: number): void {
+    const world = this.#world;
+    world.run(world.now + ms);
+    for (const node of this.#members.keys())
+      for (const channel of this.#scenario.channels)
+        for (const kind of ['history', 'state'] as const) this.#callers.perform({ kind, channel, user: '', node });
+    const { reads } = this.#callers.history;
+    const expected = reads.length + 2 * this.#members.length * this.#scenario.channels.length;
+    world.run(world.now + 5_000, () => reads.length >= expected);
+    if (reads.length < expected) this.#violations.push({ rule: 'available', what: 'a read at the end has no answer' });
+    this.#callers.readSubscriptions();
+    this.#inspectNodes();
+    world.run(world.now + 10);
+  }
+
+  /** Records the backup, the journal and the memory of each node. */
+  #inspectNodes(): void {
+    const calledAt = this.#time;
+    const textsOf = (records: Iterable<Uint8Array>) => [...records].flatMap((r) => textsIn(Buffer.from(r)));
+    for (const host of this.#members) {
+      new NodeDoor(this.#world, host).call((core) => {
+        const by = `node ${host}`;
+        const files = (this.#world.hosts[host]!.disk.get('journal') ?? []) as Uint8Array[][];
+        this.#callers.addRead({ kind: 'backup', by, calledAt, texts: textsOf(core.channels.backup()) });
+        this.#callers.addRead({ kind: 'disk', by, calledAt, texts: textsOf(files.flat()) });
+        this.#callers.history.memory.push({ node: by, at: this.#time, bytes: core.cluster().historyBytes });
+      });
+    }
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * A run of the judge as data. Each seed picks its own cluster, limits, kinds of faults and kinds of operations (swarm testing).
+ * Operations crowd around the moments at which faults begin and end.
+ */
+import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/channel/options.js';
+import { type Operation, Workload } from '../model/workload.js';
+import { SeededRandom } from '../world-random.js';
+
+export type JudgeFault =
+  /** `wipe` is a kill after which the disk is empty. */
+  | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
+  /** The nodes lose touch with the others, but not with clients. `resets`: their links break, instead of falling silent. */
+  | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly resets: boolean }
+  | { readonly kind: 'grow'; readonly nodes: readonly number[] }
+  /** All clocks are put forward. */
+  | { readonly kind: 'jump'; readonly ms: number };
+
+export type Step = { readonly at: number } & (JudgeFault | Operation | { readonly kind: 'backup' });
+
+export interface JudgeScenario {
+  readonly seed: number;
+  readonly profile: string;
+  /** The nodes at the start. Hosts up to `NODES_MAX` may join them. */
+  readonly nodes: number;
+  readonly timing: 'local' | 'lan';
+  readonly options: ChannelsOptions;
+  readonly channels: readonly string[];
+  /** Clients stay at the node that they reach first. */
+  readonly relay: boolean;
+  /** Faults and operations, so that a failing run is reduced to those that it needs. */
+  readonly faults: readonly Step[];
+  readonly endsAt: number;
+  /** A quarter of an hour without faults follows, after which memory and disks must be free of what is gone. */
+  readonly rests: boolean;
+}
+
+export const NODES_MAX = 6;
+export const USERS_START_MS = 1_500;
+/** The time that nodes need to meet, for each preset of their timing. */
+export const MEET_MS = { local: 5_000, lan: 8_000 } as const;
+
+const FAULT_KINDS = ['kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'jump'] as const;
+const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000];
+const JUMPS_MS = [3 * 60_000, 17 * 60_000, 2 * 3_600_000, 8 * 86_400_000];
+const LARGE_BYTES = 1_500;
+const SMALL_MEMORY_BYTES = 512 * 1024;
+const USUAL = CHANNELS_DEFAULTS.history;
+const HISTORIES: readonly HistoryLimits[] = [
+  USUAL,
+  USUAL,
+  ...[0, 1, 3, 8].map((messages) => ({ ...USUAL, messages })),
+  { ...USUAL, bytes: 2 * LARGE_BYTES },
+];
+
+export function makeJudgeScenario(seed: number, profile: string): JudgeScenario {
+  const random = new SeededRandom(seed, 5);
+  const nodes = random.pick([3, 3, 3, 4, 4, 5]);
+  const timing = random.chance(0.8) ? 'local' : 'lan';
+  const channels = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
+  const isFull = random.chance(0.08);
+  const rules = channels.map((pattern) => ({ pattern, history: random.pick(HISTORIES), hasPresence: true }));
+  const options: ChannelsOptions = {
+    ...CHANNELS_DEFAULTS,
+    slots: 16,
+    ...random.pick([{}, {}, {}, { copies: 2 }, nodes === 5 ? { acks: 3 } : {}]),
+    rules: [...rules, { pattern: 'board:*', history: { ...USUAL, messages: 0 }, hasPresence: true }],
+    ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
+    ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),
+  };
+  const { faults, endsAt } = makeFaults(random, nodes, MEET_MS[timing]);
+  const workload = new Workload(new SeededRandom(seed, 6), channels, LARGE_BYTES);
+  const steps: Step[] = [...faults, ...workload.opening().map((operation) => ({ at: USERS_START_MS, ...operation }))];
+  for (const at of timesOfOperations(random, faults, endsAt)) {
+    steps.push(...workload.next().map((operation) => ({ at, ...operation })));
+    if (random.chance(0.03)) steps.push({ at, kind: 'backup' });
+  }
+  if (isFull) steps.push(...boards(random, workload, endsAt));
+  steps.sort((a, b) => a.at - b.at);
+  const rests = random.chance(isFull ? 0.4 : 0.03);
+  return { seed, profile, nodes, timing, options, channels, relay: random.chance(0.3), faults: steps, endsAt, rests };
+}
+
+function makeFaults(random: SeededRandom, nodes: number, meetMs: number): { faults: Step[]; endsAt: number } {
+  const overlap = random.chance(0.35);
+  // an empty disk beside another fault may lose what was acknowledged
+  const possible = FAULT_KINDS.filter((kind) => kind !== 'wipe' || !overlap);
+  const kinds = [random.pick(possible), ...possible.filter(() => random.chance(0.3))];
+  const faults: Step[] = [];
+  let members = nodes;
+  let at = USERS_START_MS + 2_000;
+  let endsAt = at;
+  for (let left = 1 + random.below(3); left > 0; left--) {
+    const kind = random.pick(kinds);
+    const forMs = Math.round(random.pick(DURATIONS_MS) * random.between(0.8, 1.2));
+    const all = random.shuffled(Array.from({ length: members }, (_, i) => i));
+    const resets = random.chance(0.5);
+    let fault: JudgeFault;
+    if (kind === 'jump') {
+      fault = { kind, ms: random.pick(JUMPS_MS) };
+      if (kinds.some((other) => other !== kind)) left++;
+    } else if (kind === 'grow') {
+      const added = Array.from({ length: Math.min(NODES_MAX - members, 1 + random.below(3)) }, () => members++);
+      fault = { kind, nodes: added };
+    } else if (kind === 'outage') fault = { kind: 'kill', nodes: all.slice(0, 2 + random.below(members - 1)), forMs };
+    else if (kind === 'split') fault = { kind: 'cut', nodes: all.slice(0, members >> 1), forMs, resets };
+    else fault = { kind, nodes: all.slice(0, 1), forMs, ...(kind === 'cut' && { resets }) } as JudgeFault;
+    faults.push({ at, ...fault });
+    const lengthMs = 'forMs' in fault ? forMs : 0;
+    endsAt = Math.max(endsAt, at + lengthMs + meetMs + 2_000);
+    at = overlap ? at + Math.round(random.between(0, lengthMs + 3_000)) : endsAt;
+  }
+  return { faults, endsAt };
+}
+
+function timesOfOperations(random: SeededRandom, faults: readonly Step[], endsAt: number): number[] {
+  const firstAt = USERS_START_MS + 200;
+  const edges = faults.flatMap((fault) => [fault.at, fault.at + ('forMs' in fault ? fault.forMs : 0)]);
+  const times = Array.from({ length: random.pick([30, 60, 120]) }, () => {
+    if (random.chance(0.1)) return random.between(firstAt, firstAt + 1_500);
+    if (random.chance(0.5)) return random.between(firstAt, endsAt);
+    return random.pick(edges) + random.between(-0.5, 1) * random.pick([10, 300, 3_000]);
+  });
+  return times.map((at) => Math.round(Math.min(endsAt, Math.max(firstAt, at)))).sort((a, b) => a - b);
+}
+
+/** Channels that are filled with keys and emptied again, one after the other: a few large ones, or many small ones. */
+function boards(random: SeededRandom, workload: Workload, endsAt: number): Step[] {
+  const [count, keys, bytes] = random.pick([[20, 4, 12_000] as const, [300, 1, 12] as const]);
+  const how = random.pick(['remove', 'clear'] as const);
+  const everyMs = (endsAt - USERS_START_MS) / count;
+  return Array.from({ length: count }, (_, i) => {
+    const at = Math.round(USERS_START_MS + i * everyMs);
+    const [filling, emptying] = workload.board(`board:${i}`, keys, bytes, how);
+    return [...filling.map((step) => ({ at, ...step })), ...emptying.map((step) => ({ at: at + 100, ...step }))];
+  }).flat();
+}

@@ -1,0 +1,154 @@
+/** A user with the real client core. It keeps the state of each channel that it reads, as docs/protocol.md tells a client to. */
+import { ClientCore } from '../../../lib/client/core/core.js';
+import { isRemoval } from '../../../lib/client/core/reader.js';
+import type { ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
+import { ConnectedProgram } from '../delivery/client-connections.js';
+import { type ClientDoor, itemOf, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import { type Reading, textsIn, type Write } from '../model/history.js';
+import type { World } from '../world.js';
+import type { ProcessPorts, Program } from '../world-hosts.js';
+
+type Values = Map<string, WireMessage>;
+
+interface Room {
+  readonly reading: Reading;
+  values: Values;
+  /** What has arrived since the state was requested; null unless it is being read. */
+  loading: Values | null;
+  isOutdated: boolean;
+}
+
+const RELOAD_MS = 1_000;
+export const READ_LIMIT = 1_000;
+
+export class UserProgram extends ConnectedProgram implements Program, ClientDoor {
+  protected readonly core: ClientCore;
+  readonly #world: World;
+  readonly #rooms = new Map<string, Room>();
+
+  constructor(user: string, urls: readonly string[], relay: boolean, world: World, ports: ProcessPorts) {
+    super(ports);
+    this.#world = world;
+    this.core = new ClientCore(
+      { urls, user, relay },
+      {
+        ...this.connectionPorts(),
+        onMessage: (channel, message) => this.#onMessage(this.#rooms.get(channel), message),
+        onGap: ({ channel }) => {
+          const room = this.#rooms.get(channel);
+          room?.reading.events.push({ at: this.#time, type: 'gap' });
+          if (room !== undefined) this.#reload(room);
+        },
+        onSubscribed: (channel) => {
+          const room = this.#rooms.get(channel);
+          if (room === undefined || room.reading.subscribedAt <= this.#time) return;
+          room.reading.subscribedAt = this.#time;
+          this.#reload(room);
+        },
+        onSubscriptionEnd: (channel) => {
+          const room = this.#rooms.get(channel);
+          if (room !== undefined) room.reading.endedAt = this.#time;
+          this.#rooms.delete(channel);
+        },
+        onState: () => undefined,
+        onMembers: () => undefined,
+        onProblem: () => undefined,
+      },
+    );
+  }
+
+  start(now: number): void {
+    this.core.start(now);
+    this.endTurn(now);
+  }
+
+  tick(now: number): void {
+    this.core.tick(now);
+    this.endTurn(now);
+  }
+
+  nextWakeAt(): number {
+    return this.core.nextWakeAt();
+  }
+
+  write(write: Write, done: (answer: WriteAnswer) => void): void {
+    this.#soon((now) =>
+      this.core.publish(itemOf(write), (result) => done('error' in result ? result.error : result), now),
+    );
+  }
+
+  read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
+    this.#query(kind, channel, (messages) => messages && done(messages.flatMap(({ data }) => textsIn(data))));
+  }
+
+  join(reading: Reading, after: string): void {
+    this.#rooms.set(reading.channel, { reading, values: new Map(), loading: null, isOutdated: false });
+    this.#soon(() => this.core.subscribe(reading.channel, after));
+  }
+
+  leave(channel: string): void {
+    this.#rooms.delete(channel);
+    this.#soon(() => this.core.readers.unsubscribe(channel));
+  }
+
+  stateOf(channel: string): string[] {
+    const values = [...this.#rooms.get(channel)!.values.values()];
+    return values.filter((value) => !isRemoval(value)).flatMap(({ data }) => textsIn(data));
+  }
+
+  get #time(): number {
+    return this.#world.now + this.#world.jumpedMs;
+  }
+
+  /** In a turn of its own, because the core must not be called from its callbacks. */
+  #soon(call: (now: number) => void, afterMs = 0): void {
+    const world = this.#world;
+    world.at(world.now + afterMs, () => {
+      const process = world.hosts[this.ports.host]!.process!;
+      world.deliver(process, () => {
+        call(world.now + process.clockOffset);
+        this.endTurn(world.now + process.clockOffset);
+      });
+    });
+  }
+
+  /** The states here fit into one page. */
+  #query(kind: ReadKind, channel: string, done: (messages: readonly WireMessage[] | undefined) => void): void {
+    const request = { type: 'history', channel, limit: READ_LIMIT, ...(kind === 'state' && { after: kind }) } as const;
+    this.#soon((now) =>
+      this.core.query(request, (answer) => done((answer as ServerMessageOf<'history'>).messages), now),
+    );
+  }
+
+  #onMessage(room: Room | undefined, message: WireMessage): void {
+    if (room === undefined) return;
+    const { events } = room.reading;
+    if (message.delete) {
+      events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
+      return this.#reload(room);
+    }
+    for (const text of textsIn(message.data)) events.push({ at: this.#time, type: 'message', text, id: message.id });
+    for (const values of [room.values, room.loading]) if (values !== null) apply(values, message);
+  }
+
+  #reload(room: Room): void {
+    room.isOutdated = room.loading !== null;
+    if (room.isOutdated || this.#rooms.get(room.reading.channel) !== room) return;
+    const loaded: Values = new Map();
+    room.loading = loaded;
+    this.#query('state', room.reading.channel, (messages) => {
+      room.loading = null;
+      if (messages === undefined) return this.#soon(() => this.#reload(room), RELOAD_MS);
+      for (const message of messages) apply(loaded, message);
+      room.values = loaded;
+      if (room.isOutdated) this.#reload(room);
+    });
+  }
+}
+
+function apply(values: Values, message: WireMessage): void {
+  const { key, version = '' } = message;
+  if (key === undefined) return;
+  const known = values.get(key)?.version ?? '';
+  if (version > known || (version === known && isRemoval(message))) values.set(key, message);
+}

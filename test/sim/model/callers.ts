@@ -1,0 +1,154 @@
+/** Carries out operations and records them. Callers with plain HTTP try again at another node, as the manual tells them to. */
+import type { PublishItem } from '../../../lib/wire/client.js';
+import { dataOf, History, NEVER, type Read, type Reading, textOfNumber, type Write } from './history.js';
+import type { Operation, WriteOperation } from './workload.js';
+
+export type WriteAnswer = { readonly id: string } | { readonly code: string; readonly retry: boolean };
+export type ReadKind = 'history' | 'state';
+
+/** The calls of a client of the library, or of one node over HTTP. An answer may never come; a read that fails gives none. */
+export interface Door {
+  write(write: Write, done: (answer: WriteAnswer) => void): void;
+  read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void;
+}
+
+export interface ClientDoor extends Door {
+  /** Subscribes, and fills in the reading. */
+  join(reading: Reading, after: string): void;
+  leave(channel: string): void;
+  /** The texts in the subscription's `state`. */
+  stateOf(channel: string): string[];
+}
+
+export interface CallerPorts {
+  now(): number;
+  after(ms: number, run: () => void): void;
+  client(user: string): ClientDoor;
+  /** Any whole number stands for some node. */
+  node(number: number): Door;
+}
+
+/** The answer of a door that could not even connect. */
+export const NO_CONNECTION: WriteAnswer = { code: 'no-connection', retry: true };
+
+const UNKNOWN: WriteAnswer = { code: 'unknown', retry: false };
+const ATTEMPT_MS = 2_500;
+const RETRY_MS = 300;
+const GIVE_UP_MS = 20_000;
+
+export class Callers {
+  readonly history = new History();
+  readonly #ports: CallerPorts;
+  readonly #writes = new Map<number, Write>();
+
+  constructor(ports: CallerPorts) {
+    this.#ports = ports;
+  }
+
+  get unanswered(): number {
+    return this.history.writes.filter(({ returnedAt }) => returnedAt === NEVER).length;
+  }
+
+  perform(operation: Operation): void {
+    const { channel, user, node } = operation;
+    const calledAt = this.#ports.now();
+    switch (operation.kind) {
+      case 'join': {
+        if (this.#openReading(user, channel) !== undefined) return;
+        const reading = { user, channel, calledAt, subscribedAt: NEVER, endedAt: NEVER, events: [] };
+        this.history.readings.push(reading);
+        return this.#ports.client(user).join(reading, operation.after);
+      }
+      case 'leave': {
+        const reading = this.#openReading(user, channel);
+        if (reading === undefined) return;
+        reading.endedAt = calledAt;
+        return this.#ports.client(user).leave(channel);
+      }
+      case 'history':
+      case 'state': {
+        const { kind } = operation;
+        const door = node === undefined ? this.#ports.client(user) : this.#ports.node(node);
+        const by = node === undefined ? user : `HTTP (node ${node})`;
+        return door.read(kind, channel, (texts) => this.addRead({ kind, by, channel, calledAt, texts }));
+      }
+      default:
+        this.#write(operation);
+    }
+  }
+
+  addRead(read: Omit<Read, 'returnedAt'>): void {
+    this.history.reads.push({ ...read, returnedAt: this.#ports.now() });
+  }
+
+  /** Records the `state` of each subscription as a read. It is only current when the cluster is at rest. */
+  readSubscriptions(): void {
+    for (const { user, channel } of this.history.readings.filter(({ endedAt }) => endedAt === NEVER)) {
+      const texts = this.#ports.client(user).stateOf(channel);
+      this.addRead({ kind: 'state', by: `the subscription of ${user}`, channel, calledAt: this.#ports.now(), texts });
+    }
+  }
+
+  #openReading(user: string, channel: string): Reading | undefined {
+    return this.history.readings.findLast((r) => r.user === user && r.channel === channel && r.endedAt === NEVER);
+  }
+
+  #write({ number, of, node, ...fields }: WriteOperation): void {
+    const target = of === undefined ? undefined : this.#writes.get(of)?.id;
+    if (of !== undefined && target === undefined) return;
+    const calledAt = this.#ports.now();
+    const write = this.#begin({ ...fields, text: textOfNumber(number), target, calledAt });
+    this.#writes.set(number, write);
+    if (node !== undefined) return this.#attempt(write, node, calledAt + GIVE_UP_MS);
+    this.#ports.client(write.user).write(write, (answer) => this.#end(write, answer));
+  }
+
+  #attempt(write: Write, node: number, giveUpAt: number): void {
+    let isOver = false;
+    const onAnswer = (answer: WriteAnswer): void => {
+      if (isOver) return;
+      isOver = true;
+      // only `exists` also speaks for earlier attempts
+      if ('id' in answer || (!answer.retry && (!write.wasRepeated || answer.code === 'exists')))
+        return this.#end(write, answer);
+      if (!answer.retry || this.#ports.now() > giveUpAt) return this.#end(write, UNKNOWN);
+      // a deletion has no id of its caller, so each attempt is a write of its own
+      const isNew = answer !== NO_CONNECTION && (write.kind === 'delete' || write.kind === 'clear');
+      if (isNew) this.#end(write, UNKNOWN);
+      else if (answer !== NO_CONNECTION) write.wasRepeated = true;
+      this.#ports.after(RETRY_MS, () =>
+        this.#attempt(isNew ? this.#begin({ ...write, calledAt: this.#ports.now() }) : write, node + 1, giveUpAt),
+      );
+    };
+    this.#ports.after(ATTEMPT_MS, () => onAnswer({ code: 'timeout', retry: true }));
+    this.#ports.node(node).write(write, onAnswer);
+  }
+
+  #begin(fields: Omit<Write, 'returnedAt' | 'outcome'>): Write {
+    const write = { ...fields, returnedAt: NEVER, outcome: 'unknown' };
+    this.history.writes.push(write);
+    return write;
+  }
+
+  #end(write: Write, answer: WriteAnswer): void {
+    write.returnedAt = this.#ports.now();
+    write.outcome = 'id' in answer ? 'stored' : answer.code;
+    if ('id' in answer && write.kind !== 'delete' && write.kind !== 'clear') write.id = answer.id;
+  }
+}
+
+/** The write as a message to publish, with its data as JSON. */
+export function itemOf(write: Write): PublishItem & { readonly data: string } {
+  const { kind, channel, id, key, target, ifAbsent, isBound } = write;
+  if (kind === 'delete' || kind === 'clear') return { channel, data: JSON.stringify(target ?? null), kind: 'deletion' };
+  return {
+    channel,
+    data: JSON.stringify(write.bytes === 0 ? null : dataOf(write)),
+    ...(id !== undefined && { id }),
+    ...(key !== undefined && { key }),
+    ...(target !== undefined && { replaces: target }),
+    ...(ifAbsent && { ifAbsent }),
+    ...(isBound && { while: 'connected' }),
+    ...(kind === 'end' && { kind }),
+  };
+}

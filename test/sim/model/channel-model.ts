@@ -1,0 +1,193 @@
+/**
+ * What follows from the writes to one channel. A write takes its place in the channel's order at some moment between its call and
+ * its answer, so of many facts the model knows only that they surely hold, or that they may.
+ */
+import { type ChannelLimits, NEVER, type Reading, type Write } from './history.js';
+import type { Timeline } from './timeline.js';
+
+/** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
+const LATE_MS = 12_000;
+/** Nodes that cannot reach each other order their writes by clocks that differ this much. */
+const SKEW_MS = 150;
+/** A bound key follows its holder, and a key expires, within this time. */
+const FOLLOW_MS = 8_000;
+/** What an entry takes besides its data, at most. */
+const ENTRY_BYTES = 200;
+const ID_KEPT_MS = 110_000;
+
+export const mayBeStored = ({ outcome }: Write): boolean => outcome === 'stored' || outcome === 'unknown';
+
+export class ChannelModel {
+  readonly all: readonly Write[];
+  /** Those that were not refused. */
+  readonly writes: readonly Write[];
+  /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
+  readonly stored: readonly Write[];
+  readonly readings: readonly Reading[];
+  readonly #limits: ChannelLimits;
+  readonly #timeline: Timeline;
+  /** The latest time at which each write can have taken its place. */
+  readonly #placedBy = new Map<Write, number>();
+
+  constructor(all: readonly Write[], readings: readonly Reading[], limits: ChannelLimits, timeline: Timeline) {
+    this.all = all;
+    this.readings = readings;
+    this.#limits = limits;
+    this.#timeline = timeline;
+    for (const write of all) {
+      const at = write.returnedAt + (write.outcome === 'unknown' ? LATE_MS : 0);
+      this.#placedBy.set(write, at + (timeline.isDivided(write.calledAt, at + SKEW_MS) ? SKEW_MS : 0));
+    }
+    this.writes = all.filter(mayBeStored);
+    this.stored = this.writes.filter((write) => write.outcome === 'stored' && !this.#mayBeRepeat(write));
+  }
+
+  isBefore(first: Write, second: Write): boolean {
+    return this.#placedBy.get(first)! < second.calledAt;
+  }
+
+  /** The writes that may come after this one, and before the time `until`. */
+  mayFollow(write: Write, until: number): Write[] {
+    return this.writes.filter((other) => other !== write && other.calledAt <= until && !this.isBefore(other, write));
+  }
+
+  /** The writes that surely come after this one, and were acknowledged before the time `until`. */
+  follow(write: Write, until: number): Write[] {
+    return this.stored.filter((other) => other.returnedAt < until && this.isBefore(write, other));
+  }
+
+  /** The deletion or clearing that has surely removed the write by this time. */
+  deletionOf(write: Write, at: number): Write | undefined {
+    return this.follow(write, at).find((other) => deletes(other, write));
+  }
+
+  mayBeDeleted(write: Write, at: number): boolean {
+    return this.mayFollow(write, at).some((other) => deletes(other, write));
+  }
+
+  mayBeCleared(write: Write, at: number): boolean {
+    return this.mayFollow(write, at).some(({ kind }) => kind === 'clear');
+  }
+
+  /** The edit or the change of its key that has surely replaced the write by this time. */
+  replacementOf(write: Write, at: number): Write | undefined {
+    return this.follow(write, at).find((other) =>
+      write.key === undefined ? edits(other, write) : other.key === write.key,
+    );
+  }
+
+  /** Retention cannot have removed the write by this time. */
+  isRetained(write: Write, at: number): boolean {
+    const later = [write, ...this.mayFollow(write, at)];
+    // an owner writes too: it removes bound and expired keys, and repeats a value or an edit that readers may disagree on
+    const expiring = this.writes.filter((other) => other.kind === 'set' && this.#mayExpire(other, NEVER));
+    const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.writes.filter((w) => w.key ?? w.target);
+    // a retry may be stored by a second owner
+    const retried = later.filter(({ calledAt, returnedAt }) => !this.#timeline.isCalm(calledAt, returnedAt));
+    const entries = [...later, ...expiring, ...disputed, ...retried];
+    const bytes = entries.reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
+    const limits = this.#limits;
+    return entries.length <= limits.messages && bytes <= limits.bytes && at - write.calledAt < limits.ageMs - 1_000;
+  }
+
+  /** The write's id is surely taken from its answer until this time. */
+  holdsId(write: Write, at: number): boolean {
+    const isInMemory = at - write.calledAt < ID_KEPT_MS && this.#timeline.isCalm(write.calledAt, at);
+    return !this.mayBeCleared(write, at) && (isInMemory || this.isRetained(write, at));
+  }
+
+  /** From this set until the time `to`, its key surely has a value: this one or a later one. `from`: when that is first looked at. */
+  keepsValue(set: Write, from: number, to: number): boolean {
+    const values = [set, ...this.mayFollow(set, to).filter(({ key }) => key === set.key)];
+    return values.every(
+      (value) =>
+        value.kind === 'set' &&
+        !this.mayBeDeleted(value, to) &&
+        !this.#mayExpire({ ...value, isBound: false }, to) &&
+        (!value.isBound || this.#isHeld(value, from, to)),
+    );
+  }
+
+  /** The holder of this bound value has surely been away for long enough, by this time. */
+  isUnbound(set: Write, at: number): boolean {
+    if (!set.isBound) return false;
+    const own = this.readings.filter(({ user }) => user === set.user);
+    const setAt = this.#placedBy.get(set)!;
+    return [setAt, ...own.map(({ endedAt }) => endedAt).filter((endedAt) => endedAt > setAt)].some((leftAt) => {
+      const goneAt = this.#timeline.afterCalm(leftAt, FOLLOW_MS);
+      return goneAt < at && !own.some(({ calledAt, endedAt }) => calledAt < goneAt && endedAt > leftAt);
+    });
+  }
+
+  hasExpired(set: Write, at: number): boolean {
+    const { keyAgeMs = NEVER } = this.#limits;
+    return this.#timeline.afterCalm(this.#placedBy.get(set)! + keyAgeMs, FOLLOW_MS) < at;
+  }
+
+  /** Whether the value is surely no longer that of its key. */
+  isOutdated(set: Write, at: number): boolean {
+    const successor = this.deletionOf(set, at) ?? this.replacementOf(set, at);
+    return successor !== undefined || this.isUnbound(set, at) || this.hasExpired(set, at);
+  }
+
+  /** Nothing can have changed the state between these times, nor shortly before. */
+  isAtRest(from: number, to: number): boolean {
+    const isChanging = (write: Write): boolean =>
+      write.calledAt <= to && this.#placedBy.get(write)! + FOLLOW_MS >= from;
+    const hasMoved = ({ calledAt, endedAt }: Reading): boolean =>
+      [calledAt, endedAt].some((at) => at <= to && at + FOLLOW_MS >= from);
+    const isQuiet = !this.writes.some(isChanging) && !this.readings.some(hasMoved);
+    return isQuiet && this.#limits.keyAgeMs === undefined && this.#timeline.isCalm(from - FOLLOW_MS, to);
+  }
+
+  /** The most memory that the channel needs at this time, if all that was gone at the time `goneBy` takes none. */
+  bytesAt(at: number, goneBy: number): number {
+    const { messages, ageMs } = this.#limits;
+    const isHeld = (write: Write): boolean => {
+      if (write.calledAt > at || this.deletionOf(write, goneBy) !== undefined) return false;
+      if (this.#placedBy.get(write)! >= goneBy) return true;
+      if (write.kind === 'set' && !this.isOutdated(write, goneBy)) return true;
+      return messages > 0 && this.#placedBy.get(write)! + ageMs > goneBy;
+    };
+    // docs/state.md: a key takes about 500 bytes, and its channel 600
+    return this.writes.filter(isHeld).reduce((sum, { bytes }) => sum + bytes + ENTRY_BYTES + 1_100, 0);
+  }
+
+  #mayExpire({ isBound, calledAt }: Write, at: number): boolean {
+    return isBound === true || at - calledAt > (this.#limits.keyAgeMs ?? NEVER) - SKEW_MS;
+  }
+
+  /** The user has read the channel since before the set, and the nodes have had time to see that. */
+  #isHeld(set: Write, from: number, to: number): boolean {
+    const stays = ({ user, subscribedAt, endedAt }: Reading): boolean =>
+      user === set.user && subscribedAt <= set.calledAt && endedAt > to;
+    return this.readings.some(stays) && this.#timeline.isCalm(Math.max(set.calledAt, from - FOLLOW_MS), to);
+  }
+
+  #mayBeRepeat(write: Write): boolean {
+    const clearings = this.writes.filter(
+      (w) => w.kind === 'clear' && w.outcome === 'stored' && this.isBefore(w, write),
+    );
+    return this.writes.some(
+      (other) =>
+        hasSameId(other, write) &&
+        !this.isBefore(write, other) &&
+        !clearings.some((clearing) => this.isBefore(other, clearing)),
+    );
+  }
+}
+
+export function hasSameId(a: Write, b: Write): boolean {
+  return a !== b && a.id !== undefined && a.id === b.id && a.user === b.user;
+}
+
+/** The id of the message that the write is or edits. */
+export const messageIdOf = (write: Write): string | undefined => (write.kind === 'edit' ? write.target : write.id);
+
+export function edits(edit: Write, write: Write): boolean {
+  return edit.kind === 'edit' && edit.user === write.user && edit.target === messageIdOf(write);
+}
+
+function deletes(deletion: Write, write: Write): boolean {
+  return deletion.kind === 'clear' || (deletion.kind === 'delete' && deletion.target === messageIdOf(write));
+}

@@ -1,0 +1,298 @@
+/** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
+import { ChannelModel, edits, hasSameId, mayBeStored, messageIdOf } from './channel-model.js';
+import {
+  describeRead,
+  describeWrite,
+  type History,
+  NEVER,
+  type Read,
+  type Reading,
+  type Settings,
+  seconds,
+  type Write,
+} from './history.js';
+import { Timeline } from './timeline.js';
+
+/** docs/design/simulator.md says what each means. */
+export const RULES = [
+  'nothing-lost',
+  'refused-is-not-stored',
+  'stored-once',
+  'in-order',
+  'gone-is-gone',
+  'gone-from-files',
+  'newest-value',
+  'one-state',
+  'one-winner',
+  'ended-is-ended',
+  'bound-key-stays',
+  'bound-key-goes',
+  'key-expires',
+  'delivered-once',
+  'no-silent-hole',
+  'deletion-reaches-readers',
+  'refusal-has-cause',
+  'available',
+  'within-memory',
+  'memory-returns',
+] as const;
+export type Rule = (typeof RULES)[number];
+
+export interface Violation {
+  readonly rule: Rule;
+  readonly what: string;
+  readonly time: number;
+}
+
+/** Deleted text has left backups, the disk, and the memory, after a calm time of this length. */
+const BACKUP_MS = 2_000;
+const DISK_MS = 12 * 60_000;
+const MEMORY_MS = 16 * 60_000;
+/** A node may exceed its memory by this much for a moment, and needs this much when it is empty. */
+const MEMORY_SLACK_BYTES = 64 * 1024;
+
+/** The violations, the earliest first. */
+export function judge(history: History, settings: Settings): Violation[] {
+  return new Judge(history, settings).violations.sort((a, b) => a.time - b.time);
+}
+
+class Judge {
+  readonly violations: Violation[] = [];
+  readonly #settings: Settings;
+  readonly #timeline: Timeline;
+  readonly #writes: ReadonlyMap<string, Write>;
+  readonly #channels = new Map<string, ChannelModel>();
+  /** The newest read of each channel's state. */
+  readonly #states = new Map<ChannelModel, Read>();
+
+  constructor({ writes: recorded, reads, readings, outages, memory }: History, settings: Settings) {
+    this.#settings = settings;
+    this.#timeline = new Timeline(outages, settings);
+    // a refusal says nothing of what the other side of a split has done with an earlier attempt
+    const writes = recorded.map((write) =>
+      write.wasRepeated && !mayBeStored(write) && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
+    );
+    this.#writes = new Map(writes.map((write) => [write.text, write]));
+    const mayEvict = writes.reduce((sum, { bytes }) => sum + bytes + 1_000, 0) > settings.memoryBytes / 2;
+    const readingsOf = byChannel(readings);
+    for (const [name, own] of byChannel(writes)) {
+      const limits = { ...settings.limitsOf(name), ...(mayEvict && { bytes: 0 }) };
+      this.#channels.set(name, new ChannelModel(own, readingsOf.get(name) ?? [], limits, this.#timeline));
+    }
+    for (const channel of this.#channels.values()) {
+      for (const write of channel.all) this.#checkAnswer(channel, write);
+      for (const reading of channel.readings) this.#checkReading(channel, reading);
+    }
+    for (const read of reads) this.#checkRead(read);
+    for (const { node, at, bytes } of memory) {
+      const what = `${node} holds ${bytes} bytes`;
+      if (bytes > settings.memoryBytes + MEMORY_SLACK_BYTES)
+        this.#report('within-memory', at, `${what}, with a limit of ${settings.memoryBytes}`);
+      else if (this.#timeline.isCalm(at - MEMORY_MS, at) && bytes > this.#bytesAt(at) + MEMORY_SLACK_BYTES)
+        this.#report('memory-returns', at, `${what}, but what is left needs at most ${this.#bytesAt(at)}`);
+    }
+  }
+
+  // what callers are told
+
+  #checkAnswer(channel: ChannelModel, write: Write): void {
+    const { calledAt, returnedAt, outcome } = write;
+    const report = (rule: Rule, why: string, other?: Write): void =>
+      this.#report(rule, returnedAt, `in ${write.channel}, ${describeWrite(write)} ${why}`, other);
+    if (this.#timeline.isDivided(calledAt, returnedAt)) return;
+    if (outcome !== 'stored') {
+      const hasCause = this.#hasCause(channel, write);
+      if (hasCause === false) report('refusal-has-cause', 'was refused without a cause');
+      if (hasCause === undefined && this.#timeline.isSteady(calledAt, returnedAt))
+        report('available', 'failed, although enough nodes were up');
+    }
+    if (!channel.stored.includes(write)) return;
+    for (const other of channel.stored) {
+      const isEarlier = channel.isBefore(other, write);
+      const isEnded = isEarlier && other.kind === 'end' && write.kind !== 'delete' && write.kind !== 'clear';
+      if (isEnded && !channel.mayBeDeleted(other, returnedAt) && channel.isRetained(other, returnedAt))
+        report('ended-is-ended', 'came after', other);
+      if (!write.ifAbsent || other === write || other.key !== write.key) continue;
+      const isRival = other.ifAbsent && other.calledAt <= calledAt && !this.#isDivided(other);
+      if ((isEarlier || isRival) && channel.keepsValue(other, calledAt, Math.max(returnedAt, other.returnedAt)))
+        report('one-winner', 'won after', other);
+    }
+  }
+
+  /** Whether the refusal can be right; undefined if the outcome is no refusal, but a failure. */
+  #hasCause(channel: ChannelModel, write: Write): boolean | undefined {
+    const { calledAt, returnedAt } = write;
+    const earlier = channel.writes.filter((other) => other !== write && other.calledAt <= returnedAt);
+    switch (write.outcome) {
+      case 'exists':
+        return earlier.some((set) => set.kind === 'set' && set.key === write.key && !channel.isOutdated(set, calledAt));
+      case 'ended':
+        return earlier.some((end) => end.kind === 'end' && channel.deletionOf(end, calledAt) === undefined);
+      case 'deleted':
+        return earlier.some(
+          ({ kind, target }) => kind === 'clear' || (kind === 'delete' && target === messageIdOf(write)),
+        );
+      case 'not-found':
+      case 'forbidden':
+        return !channel.stored.some(
+          (message) =>
+            message.kind === 'publish' &&
+            edits(write, message) &&
+            channel.isBefore(message, write) &&
+            this.#isListed(channel, message, returnedAt),
+        );
+      case 'bad-request':
+        return earlier.some(({ key, id }) => key !== undefined && id === write.target);
+      case 'keys-full':
+        return this.#bytesAt(returnedAt) + write.bytes + 2_000 > this.#settings.memoryBytes / 2;
+      default:
+        return undefined;
+    }
+  }
+
+  // what reads return
+
+  #checkRead(read: Read): void {
+    const { kind, calledAt, returnedAt } = read;
+    const report = (rule: Rule, why: string, ...writes: (Write | undefined)[]): void =>
+      this.#report(rule, returnedAt, `${describeRead(read)} ${why}`, ...writes);
+    if (kind === 'backup' || kind === 'disk') {
+      const since = calledAt - (kind === 'disk' ? DISK_MS : BACKUP_MS);
+      for (const text of this.#timeline.isCalm(since, returnedAt) ? new Set(read.texts) : []) {
+        const write = this.#writes.get(text)!;
+        const deletion = this.#channels.get(write.channel)!.deletionOf(write, since);
+        if (deletion !== undefined) report('gone-from-files', `has in ${write.channel}`, write, deletion);
+      }
+      return;
+    }
+    const shown = read.texts.flatMap((text) =>
+      this.#shown(text, read.channel!, describeRead(read), calledAt, returnedAt),
+    );
+    const channel = this.#channels.get(read.channel!);
+    if (channel === undefined || this.#timeline.isDivided(calledAt, returnedAt)) return;
+    const earlier = channel.stored.filter((write) => write.returnedAt < calledAt);
+    if (kind === 'state') return this.#checkState(channel, read, shown, earlier, report);
+    const messages = shown.filter((write) => write.kind === 'publish');
+    for (const [i, write] of messages.entries()) {
+      const twin = messages.slice(0, i).find((other) => other === write || hasSameId(other, write));
+      if (twin !== undefined) report('stored-once', 'has both', twin, write);
+      const previous = messages[i - 1];
+      if (previous && channel.isBefore(write, previous)) report('in-order', 'has in this order', previous, write);
+    }
+    for (const write of shown) {
+      const edit = write.key === undefined ? channel.replacementOf(write, calledAt) : undefined;
+      if (edit !== undefined) report('gone-is-gone', 'has', write, edit);
+    }
+    for (const write of earlier) {
+      if (write.kind !== 'publish' || shown.some((other) => other === write || edits(other, write))) continue;
+      if (this.#isListed(channel, write, returnedAt)) report('nothing-lost', 'lacks', write);
+    }
+  }
+
+  #checkState(
+    channel: ChannelModel,
+    read: Read,
+    shown: readonly Write[],
+    earlier: readonly Write[],
+    report: (rule: Rule, why: string, ...writes: Write[]) => void,
+  ): void {
+    const { calledAt, returnedAt } = read;
+    for (const set of shown) {
+      const replacement = channel.replacementOf(set, calledAt);
+      if (replacement !== undefined) report('newest-value', 'has', set, replacement);
+      else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
+      else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
+    }
+    const missing = earlier.filter(({ kind, key }) => kind === 'set' && !shown.some((set) => set.key === key));
+    for (const set of new Map(missing.map((write) => [write.key, write])).values()) {
+      if (channel.keepsValue(set, calledAt, returnedAt))
+        report(set.isBound ? 'bound-key-stays' : 'nothing-lost', 'lacks', set);
+    }
+    const previous = this.#states.get(channel);
+    this.#states.set(channel, read);
+    if (previous === undefined || [...previous.texts].sort().join() === [...read.texts].sort().join()) return;
+    if (channel.isAtRest(Math.min(previous.calledAt, calledAt), Math.max(previous.returnedAt, returnedAt)))
+      report('one-state', `has [${read.texts}], but ${describeRead(previous)} has [${previous.texts}]`);
+  }
+
+  /** Checks a text that a read or a reader got, having asked at the time `askedAt`. Returns its write, if that may be stored. */
+  #shown(text: string, name: string, where: string, askedAt: number, at: number): Write[] {
+    const write = this.#writes.get(text);
+    if (write?.channel !== name || !mayBeStored(write)) {
+      this.#report('refused-is-not-stored', at, `${where} has ${write === undefined ? text : describeWrite(write)}`);
+      return [];
+    }
+    const channel = this.#channels.get(name)!;
+    const deletion = this.#timeline.isDivided(askedAt, at) ? undefined : channel.deletionOf(write, askedAt);
+    if (deletion !== undefined) this.#report('gone-is-gone', at, `${where} has`, write, deletion);
+    const first = channel.stored.find((other) => hasSameId(other, write) && channel.isBefore(other, write));
+    if (first && write.outcome === 'stored' && !this.#isDivided(write) && channel.holdsId(first, write.returnedAt))
+      this.#report('stored-once', at, `${where} has the repeat`, write, first);
+    return [write];
+  }
+
+  // what subscribers get
+
+  #checkReading(channel: ChannelModel, reading: Reading): void {
+    const where = `${reading.user}, reading ${reading.channel} since ${seconds(reading.calledAt)},`;
+    const received = new Map<Write, string>();
+    /** What the app still shows, with the id of its message. */
+    const screen = new Map<Write, string>();
+    let gapAt = -NEVER;
+    for (const event of reading.events) {
+      if (event.type === 'gap') gapAt = event.at;
+      else if (event.type === 'deleted') {
+        for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
+      } else {
+        for (const write of this.#shown(event.text, reading.channel, where, reading.calledAt, event.at)) {
+          // a retry is a new message once its id is free
+          const isNew = write.returnedAt > write.calledAt && !channel.holdsId(write, write.returnedAt);
+          if (received.get(write) === event.id && !isNew)
+            this.#report('delivered-once', event.at, `${where} got twice`, write);
+          received.set(write, event.id);
+          screen.set(write, write.target ?? event.id);
+        }
+      }
+    }
+    const staysToEnd = reading.endedAt === NEVER;
+    for (const write of channel.stored) {
+      const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
+      if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
+      const later = [...received.keys()].find(
+        (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, other.returnedAt),
+      );
+      const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
+      if (staysToEnd || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
+    }
+    for (const write of staysToEnd ? screen.keys() : []) {
+      const deletion = channel.deletionOf(write, NEVER);
+      if (deletion !== undefined && gapAt < deletion.calledAt)
+        this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
+    }
+  }
+
+  #isListed(channel: ChannelModel, write: Write, at: number): boolean {
+    return !channel.mayBeDeleted(write, at) && channel.isRetained(write, at);
+  }
+
+  #isDivided({ calledAt, returnedAt }: Write): boolean {
+    return this.#timeline.isDivided(calledAt, returnedAt);
+  }
+
+  /** The most that a node needs at this time. */
+  #bytesAt(at: number): number {
+    const goneBy = this.#timeline.isCalm(at - MEMORY_MS, at) ? at - MEMORY_MS : -NEVER;
+    return [...this.#channels.values()].reduce((sum, channel) => sum + channel.bytesAt(at, goneBy), 0);
+  }
+
+  #report(rule: Rule, time: number, what: string, ...writes: (Write | undefined)[]): void {
+    const named = writes.flatMap((write) => (write === undefined ? [] : describeWrite(write)));
+    this.violations.push({ rule, time, what: `${what} ${named.join(', given ')}`.trim() });
+  }
+}
+
+function byChannel<T extends { readonly channel: string }>(items: readonly T[]): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) groups.get(item.channel)?.push(item) ?? groups.set(item.channel, [item]);
+  return groups;
+}

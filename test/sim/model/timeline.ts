@@ -1,0 +1,56 @@
+/** Says in which condition the cluster was at a time, because some promises are suspended while nodes are away. */
+import { NEVER, type Outage, type Settings } from './history.js';
+
+interface Period {
+  readonly from: number;
+  readonly to: number;
+}
+
+export class Timeline {
+  readonly #outages: readonly Outage[];
+  readonly #settings: Settings;
+  readonly #divided: Period[] = [];
+
+  constructor(outages: readonly Outage[], settings: Settings) {
+    this.#outages = outages;
+    this.#settings = settings;
+    const { acks, meetMs } = settings;
+    const away = outages
+      .filter(({ kind }) => kind !== 'joining')
+      .map(({ nodes, from, to }) => ({ nodes, from, to: to + meetMs }))
+      .sort((a, b) => a.from - b.from);
+    for (const { from } of away) {
+      const nodes = away.flatMap((other) => (overlaps(other, from, from) ? other.nodes : []));
+      if (new Set(nodes).size < acks) continue;
+      let to = from;
+      for (const other of away) if (other.from <= to) to = Math.max(to, other.to);
+      this.#divided.push({ from, to });
+    }
+  }
+
+  /** `acks` nodes or more were away together, and not all have met since. So a node may not know what others have stored. */
+  isDivided(from: number, to: number): boolean {
+    return this.#divided.some((period) => overlaps(period, from, to));
+  }
+
+  /** All nodes were there and had met. */
+  isCalm(from: number, to: number): boolean {
+    return !this.#outages.some((outage) => overlaps(outage, from - this.#settings.meetMs, to));
+  }
+
+  /** Nodes may have been down, but all knew it, and enough were left. */
+  isSteady(from: number, to: number): boolean {
+    const { acks, nodes, meetMs } = this.#settings;
+    const current = this.#outages.filter((outage) => overlaps(outage, from - meetMs, to));
+    const isKnown = (outage: Outage) => outage.kind === 'down' && outage.from < from - meetMs && outage.to > to;
+    return current.every(isKnown) && nodes - current.length >= acks && !this.isDivided(from, to);
+  }
+
+  /** The end of the first calm period of this length that begins at `from` or later. */
+  afterCalm(from: number, lengthMs: number): number {
+    const starts = [from, ...this.#outages.map(({ to }) => to + this.#settings.meetMs + 1).filter((at) => at > from)];
+    return Math.min(NEVER, ...starts.filter((at) => this.isCalm(at, at + lengthMs))) + lengthMs;
+  }
+}
+
+const overlaps = (period: Period, from: number, to: number): boolean => period.from <= to && period.to >= from;
