@@ -1,57 +1,197 @@
-/** The Python client with several nodes, one of which dies. */
-
-import { type ChildProcess, spawn } from 'node:child_process';
+/** The Python client: positions, ids and gaps. python-faults.long.test.ts kills its nodes. */
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import type { ExecutionContext } from 'ava';
+import { pathToFileURL } from 'node:url';
+import { SignJWT } from 'jose';
+import { createToken } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
+import { testWithHistory } from '../compat/history.js';
+import { buildRelease, LAST_RELEASE, RELEASES } from '../compat/releases.js';
+import { emptyFolder } from '../compat/stored.js';
 import { testWithPython } from '../needs.js';
-import { startCluster, until } from '../node/running.js';
+import { startCluster, startNode, until } from '../node/running.js';
+import { CLIENT_FOLDER, python } from './python.js';
 
-interface Running {
-  readonly process: ChildProcess;
-  readonly lines: string[];
-}
+const [apiKey, secret] = ['an-api-key-for-the-tests', 'a-token-secret-for-the-tests'];
 
-function python(t: ExecutionContext, urls: readonly string[], code: string): Running {
-  const script = `import sys\nfrom halod import Halod, HalodError\nhalod = Halod(*sys.argv[1:])\n${code}`;
-  const child = spawn('python3', ['-u', '-c', script, ...urls], {
-    env: { ...process.env, PYTHONPATH: join(ROOT, 'examples/python'), PYTHONDONTWRITEBYTECODE: '1' },
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  t.teardown(() => child.kill());
-  const lines: string[] = [];
-  createInterface({ input: child.stdout! }).on('line', (line) => lines.push(line));
-  return { process: child, lines };
-}
-
-const numbersBelow = (n: number): string[] => Array.from({ length: n }, (_, i) => String(i));
-
-testWithPython('a reader and a publisher in Python continue at another node when their node dies', async (t) => {
-  const nodes = await startCluster(t, 3);
-  const [first, second, dying] = nodes as [(typeof nodes)[0], (typeof nodes)[0], (typeof nodes)[0]];
-  const urls = [dying.url, first.url, second.url];
-  const reader = python(t, urls, 'for m in halod.subscribe("room", after="start"): print(m["data"])');
-  const writer = python(t, urls, 'for n in range(300): print(halod.publish("room", n)["copies"])');
-  await until(() => reader.lines.length > 20, 'the first messages');
-  await dying.close({ drain: false });
-  await until(() => reader.lines.length >= 300 && writer.lines.length >= 300, 'all messages and answers');
-  t.deepEqual(reader.lines, numbersBelow(300));
-  t.is(writer.lines.length, 300);
+testWithPython('the position of any message resumes all channels, with the own one of a token', async (t) => {
+  const nodes = await startCluster(t, 3, { apiKey, tokenSecret: secret });
+  const token = await createToken({ user: 'worker', secret });
+  const program = python(
+    t,
+    nodes.map(({ url }) => url),
+    `
+app, worker = Halod(*urls, key="${apiKey}"), Halod(*urls, key="${token}")
+def check(client, named, channels, **start):
+    for c in channels: app.publish(c, "old")
+    got = take(len(channels), client.subscribe(*named, **start))
+    for c in channels: app.publish(c, "new")
+    for count in {1, len(got)}:
+        rest = take(2 * len(channels) - count, client.subscribe(*named, after=got[count - 1]["position"]))
+        say(all(data(m for m in got[:count] + rest if m["channel"] == c) == ["old", "new"] for c in channels))
+    return got[-1]
+many = [f"a&b={n} ü" for n in range(40)]
+check(app, many, many, last=1)
+last = check(worker, ["c"], ["c", "@worker"], after="start")
+say(data(worker.history(last["channel"], after=last["position"])))
+app.publish("added", "first")
+say(sorted(data(take(3, worker.subscribe("c", "added", after=last["position"])))))`,
+  );
+  t.deepEqual(await program.ended(), [true, true, true, true, ['new'], ['first', 'new', 'new']]);
 });
 
-testWithPython('history returns stored messages, and a refused publish raises an error with its code', async (t) => {
-  const [node] = await startCluster(t, 1);
-  await node!.publish('a/b', 'hi');
-  const { lines } = python(
+testWithPython("the positions of a publish and of a node's stream are starts too", async (t) => {
+  const node = await startNode(t);
+  const program = python(
     t,
-    [node!.url],
-    `print([m["data"] for m in halod.history("a/b", limit=5)])
-try:
-    halod.publish("", 1)
-except HalodError as error:
-    print(error.code, error.retry)`,
+    [node.url],
+    `
+from urllib.request import urlopen
+published = halod.publish("a", 1)["position"]
+stream = json.load(urlopen(urls[0] + "/v1/poll?channel=a&channel=b&wait=0"))["position"]
+for n in (2, 3): halod.publish("a", n)
+say(data(take(2, halod.subscribe("a", after=published, user="ann"))))
+[first] = take(1, halod.subscribe("a", "b", after=stream))
+say(data([first] + take(1, halod.subscribe("a", "b", after=first["position"]))))
+say(raised(lambda: next(halod.subscribe("a", "b", after=published))).code)
+say(raised(lambda: next(halod.subscribe("a", after="nonsense"))).code)`,
   );
-  await until(() => lines.length === 2, 'two lines');
-  t.deepEqual(lines, ["['hi']", 'bad-channel False']);
+  t.deepEqual(await program.ended(), [[2, 3], [2, 3], 'gap', 'bad-position']);
+});
+
+testWithPython('an id is new in another channel, from another user, and after a clearing', async (t) => {
+  const node = await startNode(t);
+  await node.publish('a', 'first', { id: '1' });
+  const { said } = python(t, [node.url], 'for m in halod.subscribe("a", "b", after="start"): say(m["data"])');
+  const steps = [
+    () => node.publish('b', 'other channel', { id: '1' }),
+    () => node.publish('a', 'other user', { id: '1', as: 'ann' }),
+    () => node.deleteHistory('a'),
+    () => node.publish('a', 'again', { id: '1' }),
+    () => node.publish('a', 'typing', { id: '1', keep: false }),
+  ];
+  for (const [i, step] of [...steps, () => {}].entries()) {
+    await until(() => said.length > i, `message ${i}`);
+    await step();
+  }
+  t.deepEqual(said, ['first', 'other channel', 'other user', null, 'again', 'typing']);
+});
+
+testWithPython(
+  'a message that two nodes have stored comes once, but its id is free later and after a gap',
+  async (t) => {
+    const message = (data: string, time: number): string =>
+      `data: ${JSON.stringify({ id: '1', channel: 'a', data, time, position: '1~' })}\n\n`;
+    const gap = 'event: gap\ndata: {"channel":"a","reason":"size","position":"1~"}\n\n';
+    // each stream breaks, the first one within an event
+    const streams = [
+      message('first', 0) + message('cut', 200_000).slice(0, -1),
+      message('repeated', 9_000) + message('much later', 200_000) + gap + message('after the gap', 200_001),
+    ];
+    const server = createServer((_, response) => response.end(streams.shift())).listen(0, '127.0.0.1');
+    t.teardown(() => server.close());
+    await once(server, 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const program = python(
+      t,
+      [url],
+      'say(data(take(3, halod.subscribe("a", after="1~", on_gap=lambda *gap: say(gap)))))',
+    );
+    t.deepEqual(await program.ended(), [
+      ['a', 'size'],
+      ['first', 'much later', 'after the gap'],
+    ]);
+  },
+);
+
+testWithPython('a gap is raised or passed to on_gap, unless it only precedes the oldest message', async (t) => {
+  const node = await startNode(t, { history: 2 });
+  const program = python(
+    t,
+    [node.url],
+    `
+halod.publish("other", 0)
+[seen] = take(1, halod.subscribe("a", "other", after="start"))
+for n in range(5): halod.publish("a", n)
+for start in ({"after": "start"}, {"last": 50}, {"last": 50, "presence": 1}): say(data(take(2, halod.subscribe("a", **start))))
+say(data(halod.history("a", after="start")))
+gap = raised(lambda: next(halod.subscribe("a", "other", after=seen["position"])))
+say([gap.code, data(take(2, halod.subscribe("a", "other", after=gap.position)))])
+say(data(take(2, halod.subscribe("a", "other", after=seen["position"], on_gap=lambda *gap: say(gap)))))
+say(raised(lambda: halod.history("a", after=seen["position"])).code)
+def fail(*gap): raise OSError("the handler has failed")
+try: next(halod.subscribe("a", after="start", on_gap=fail))
+except OSError as error: say(str(error))`,
+  );
+  const kept = [3, 4];
+  t.deepEqual(await program.ended(), [
+    kept,
+    kept,
+    kept,
+    kept,
+    ['gap', kept],
+    ['a', 'size'],
+    kept,
+    'gap',
+    'the handler has failed',
+  ]);
+});
+
+testWithPython('a reader asks for a new token when its own is revoked, and ends when it is disconnected', async (t) => {
+  const node = await startNode(t, { apiKey, tokenSecret: secret });
+  const sign = (id: string): Promise<string> =>
+    new SignJWT({ sub: 'ann', jti: id })
+      .setProtectedHeader({ alg: 'HS256' })
+      .setIssuedAt()
+      .setExpirationTime('1h')
+      .sign(Buffer.from(secret));
+  const program = python(
+    t,
+    [node.url],
+    `
+token = "${await sign('first')}"
+def read():
+    global token
+    for m in Halod(*urls, key=lambda: token).subscribe("a", after="start"):
+        token = "${await sign('second')}"
+        say(m["data"])
+say(raised(read).code)`,
+  );
+  await node.publish('a', 1);
+  await until(() => program.said.length === 1, 'the first message');
+  await node.revoke({ id: 'first' });
+  await node.publish('a', 2);
+  await until(() => program.said.length === 2, 'the second message');
+  await node.disconnect('ann');
+  t.deepEqual(await program.ended(), [1, 2, 'forbidden']);
+});
+
+const RELEASED_PROGRAM = `
+say([halod.publish("a/b", n, f"id-{n}", 5, **{"as": "ann"})["id"] for n in range(2)])
+messages = take(2, halod.subscribe("a/b", last=50))
+say(data(messages + halod.history("a/b", before=messages[1]["position"], limit=5)))
+say(data(take(1, halod.subscribe("a/b", after=messages[0]["position"]))))
+for call in (lambda: halod.publish("", 1), lambda: next(halod.subscribe(""))):
+    error = raised(call)
+    say([error.code, error.retry])`;
+const ITS_OUTPUT = [['id-0', 'id-1'], [0, 1, 0], [1], ['bad-channel', false], ['bad-channel', false]];
+
+testWithHistory('a program for the released client works with that and with this one', async (t) => {
+  const released = await emptyFolder(t);
+  const source = execFileSync('git', ['show', `${LAST_RELEASE.commit}:examples/python/halod.py`], { cwd: ROOT });
+  await writeFile(join(released, 'halod.py'), source);
+  for (const folder of [released, CLIENT_FOLDER])
+    t.deepEqual(await python(t, [(await startNode(t)).url], RELEASED_PROGRAM, folder).ended(), ITS_OUTPUT);
+});
+
+testWithHistory('it also works with a node of 1.0.0-rc.1, which only takes GET', async (t) => {
+  const release = await buildRelease(RELEASES.findLast(({ version }) => version === '1.0.0-rc.1')!);
+  const { createNode } = await import(pathToFileURL(join(release, 'dist/lib/index.js')).href);
+  const node = await createNode({ port: 0 });
+  t.teardown(() => node.close({ drain: false }));
+  t.deepEqual(await python(t, [node.url], RELEASED_PROGRAM).ended(), ITS_OUTPUT);
 });
