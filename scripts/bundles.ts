@@ -17,15 +17,23 @@ export async function writeBundles(out: string): Promise<void> {
     entryPoints: [entry],
     bundle: true,
     mangleProps: internalNames(),
-    plugins: [await forPages(lib, entry)],
   };
   const outdir = join(lib, 'client/minified');
   // the names of chunks change with their content
   await rm(outdir, { recursive: true, force: true });
   // white space stays, because with it would go the comments that let an app's bundler drop unused code
-  await build({ ...client, outdir, format: 'esm', splitting: true, minifyIdentifiers: true, minifySyntax: true });
   await build({
     ...client,
+    plugins: [await forPages(lib, entry, true)],
+    outdir,
+    format: 'esm',
+    splitting: true,
+    minifyIdentifiers: true,
+    minifySyntax: true,
+  });
+  await build({
+    ...client,
+    plugins: [await forPages(lib, entry, false)],
     outfile: join(lib, 'client/browser.cjs'),
     minify: true,
     format: 'iife',
@@ -51,14 +59,17 @@ const TABLES = {
   TIMEOUTS: 'wire/timeouts.js',
 };
 const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g');
+const OWN_IMPORT = /\bimport\('\.[^']+'\)/g;
 
 /**
  * Saves a page 0.6 kB after gzip. It writes the numbers of `TABLES` where they are used. And each module that is loaded on use
  * imports the entry, so that all else stays in one file: bundlers put shared code into files of its own, which compress worse.
+ * `isSplit`: such modules are downloaded, so a failed import is followed by `importAgain`.
  */
-async function forPages(lib: string, entry: string): Promise<Plugin> {
+async function forPages(lib: string, entry: string, isSplit: boolean): Promise<Plugin> {
   const modules = await Promise.all(Object.values(TABLES).map((file) => import(pathToFileURL(join(lib, file)).href)));
   const tables = Object.assign({}, ...modules) as Record<string, Record<string, number>>;
+  const importAgain = resolve(lib, 'client/import-again.js');
   const loadedOnUse = new Set<string>();
   return {
     name: 'for-pages',
@@ -68,11 +79,32 @@ async function forPages(lib: string, entry: string): Promise<Plugin> {
         return undefined;
       });
       bundler.onLoad({ filter: /\.js$/ }, async ({ path }) => {
-        const code = (await readFile(path, 'utf8')).replace(LOOK_UP, (_, table, name) => `(${tables[table]![name]})`);
+        let code = compact(await readFile(path, 'utf8')).replace(
+          LOOK_UP,
+          (_, table, name) => `(${tables[table]![name]})`,
+        );
+        const retried = isSplit ? code.replace(OWN_IMPORT, '$&.catch(importAgain)') : code;
+        if (retried !== code) code = `import { importAgain } from ${JSON.stringify(importAgain)};\n${retried}`;
         return { contents: loadedOnUse.has(path) ? `import ${JSON.stringify(entry)};\n${code}` : code };
       });
     },
   };
+}
+
+const NUMBER_CONSTANT = /^const ([A-Z][A-Z_]+) = ([\d_]+);$/gm;
+/** Both as tsc writes them. */
+const CLASS = /^(?:export )?class .*\{$[\s\S]*?^\}/gm;
+const FIELD_WITHOUT_VALUE = /^ {4}\w+;$/gm;
+
+/** Saves another 0.2 kB with what a minifier leaves: numbers behind names, and fields that are only declared. */
+function compact(code: string): string {
+  const numbers = new Map([...code.matchAll(NUMBER_CONSTANT)].map(([, name, digits]) => [name!, `(${digits})`]));
+  return code
+    .replace(NUMBER_CONSTANT, '')
+    .replace(/(?<![.\w])[A-Z][A-Z_]+\b/g, (name) => numbers.get(name) ?? name)
+    .replace(CLASS, (body) => body.replace(FIELD_WITHOUT_VALUE, ''))
+    .replaceAll('Number.POSITIVE_INFINITY', 'Infinity')
+    .replaceAll('Number.parseInt', 'parseInt');
 }
 
 /** Writes an `index.d.cts` for each entry. It only refers to the declarations of the module, so both have the same types. */

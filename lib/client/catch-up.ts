@@ -9,9 +9,9 @@ import { HalodError } from '../wire/errors.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS } from './core/limits.js';
-import type { ClientGap, ExportedChannel } from './core/ports.js';
+import type { ClientGap } from './core/ports.js';
 import { PositionVector } from './core/position-vector.js';
-import { ChannelReader, forApplication } from './core/reader.js';
+import { type ChannelReader, forApplication } from './core/reader.js';
 import type { ClientCalls, Subscribed, Subscription } from './subscription.js';
 
 export class CatchUp {
@@ -20,6 +20,7 @@ export class CatchUp {
   readonly #subscription: Subscription;
   readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
+  #firstPage: Promise<History> | undefined;
   /** Deliveries that wait until the history has been read; undefined once it has. */
   #deferred: (() => void)[] | undefined = [];
   /** More deliveries have arrived than `#deferred` may hold, so the history must be read further. */
@@ -29,13 +30,19 @@ export class CatchUp {
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
 
-  /** `progress` says which messages the subscription already has, if it is not new. */
-  constructor(subscription: Subscription, calls: ClientCalls, after: After, progress?: ExportedChannel) {
+  /** The subscription already has a reader of its own. `firstPage`: the history after `after`, if it was asked for already. */
+  constructor(
+    subscription: Subscription,
+    calls: ClientCalls,
+    after: After,
+    isActive: boolean,
+    firstPage?: Promise<History>,
+  ) {
     this.#subscription = subscription;
     this.#calls = calls;
-    this.isActive = progress !== undefined;
-    this.#reader = new ChannelReader(subscription.channel, after, progress);
-    subscription.reader = this.#reader;
+    this.isActive = isActive;
+    this.#reader = subscription.reader;
+    this.#firstPage = firstPage;
     void this.#readHistory(after);
   }
 
@@ -86,7 +93,6 @@ export class CatchUp {
     const subscription = this.#subscription;
     for (let after = start; !subscription.closed; ) {
       this.#deferred = [];
-      // `now` is asked for at once, so that the question precedes the application's next publish
       if (after !== 'now') await subscription.waitForRoom();
       // drop what has arrived so far, because the next page includes it
       this.#deferred = [];
@@ -115,7 +121,9 @@ export class CatchUp {
   /** Returns undefined if the request failed and may be repeated, or if the subscription has failed. */
   async #requestPage(after: After): Promise<History | undefined> {
     try {
-      return await this.#subscription.history({ after, limit: PUBLIC_LIMITS.historyMessagesMax });
+      const asked = this.#firstPage;
+      this.#firstPage = undefined;
+      return await (asked ?? this.#subscription.history({ after, limit: PUBLIC_LIMITS.historyMessagesMax }));
     } catch (error) {
       if (!(error instanceof HalodError) || !error.retry) this.#subscription.fail(error as Error);
       return undefined;

@@ -54,7 +54,7 @@ export class ChannelState {
     if (!message.delete && (message.key === undefined || message.keep === false)) return;
     if (message.delete && message.data === null) return this.load();
     if (this.loading) this.#meanwhile.push(message);
-    if (this.isLoaded && this.#apply(message)) this.#announce();
+    if (this.isLoaded && this.#apply(message)) this.#announce(message.delete ? undefined : message.key);
   }
 
   get #isWanted(): boolean {
@@ -117,8 +117,8 @@ export class ChannelState {
     return true;
   }
 
-  #announce(): void {
-    for (const subscription of this.#subscriptions) subscription.onState();
+  #announce(changedKey?: string): void {
+    for (const subscription of this.#subscriptions) subscription.onState(changedKey);
   }
 }
 

@@ -16,13 +16,17 @@ import type { QueryDone, QueryRequest } from './core/pending-queries.js';
 import type { ClientGap, ClientState, ExportedState, PublishDone } from './core/ports.js';
 import { isRemoval } from './core/reader.js';
 import { Emitter, type Listener } from './emitter.js';
+import { load } from './load.js';
 import {
   type ClientOptions,
+  CONNECT_OPTIONS,
+  checkOptions,
   checkTransports,
   connectionOptionsOf,
   itemOf,
   type OwnPublishOptions,
   type PresenceState,
+  PUBLISH_OPTIONS,
   type PublishOptions,
   type SubscribeOptions,
 } from './options.js';
@@ -72,6 +76,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
+    checkOptions(options, CONNECT_OPTIONS);
     const { user = '', token, getToken, apiKey, state } = options;
     this.#hasOwnPlace = state !== undefined || (options.after ?? 'now') !== 'now';
     if (this.#hasOwnPlace) this.#unheard = [];
@@ -138,7 +143,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * Resolves once all subscriptions are active, so that they have their `state` and get every later message. With `timeoutMs` it
    * rejects after that time, with the reason why it still waits. The client keeps trying all the same.
    */
-  ready({ timeoutMs }: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+  ready(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
+    checkOptions(options, ['timeoutMs']);
+    const { timeoutMs } = options;
     let timer: ReturnType<typeof setTimeout> | undefined;
     return new Promise<void>((resolve, reject) => {
       const waiter = { resolve, reject };
@@ -164,6 +171,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   subscribe<D = unknown>(channel: string, options: SubscribeOptions = {}): Subscription<D> {
     checkChannel(channel);
+    checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
     const isApart = this.#hasOwnPlace && channel[0] === '@';
@@ -178,6 +186,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         listensToGaps: () => this.hasListener('gap'),
         isForApplication: (message) => this.#isForApplication(message),
         emitGap: (gap) => this.emit('gap', gap),
+        load: (importPart, isWanted) => this.#load(importPart, isWanted),
         onActive: () => this.#settleReadyWaiters(),
       });
       this.#channels.set(channel, shared);
@@ -191,6 +200,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    */
   publish(channel: string, data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
+      checkOptions(options, PUBLISH_OPTIONS);
       const item = itemOf(channel, data, options);
       let { ownId } = options as OwnPublishOptions;
       if (options.echo === false) {
@@ -203,6 +213,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   history<D = unknown>(channel: string, options: HistoryOptions = {}): Promise<History<D>> {
+    checkOptions(options, ['after', 'before', 'limit']);
     return this.#query({ type: 'history', channel, ...options });
   }
 
@@ -296,6 +307,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const isHeard = this.emit('state', state) || this.#readyWaiters.length > 0;
     if (state.state === 'closed' && state.error && !isHeard) warnUnheard(asError(state.error));
     this.#settleReadyWaiters();
+  }
+
+  #load<P>(importPart: () => Promise<P>, isWanted: () => boolean): Promise<P> {
+    return load(importPart, (failures, error) => {
+      if (!failures) this.#report(error);
+      return isWanted() && !this.#core.isClosed;
+    });
   }
 
   #report(error: Error): void {

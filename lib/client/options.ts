@@ -4,7 +4,9 @@ import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { kindOf } from '../wire/message-kind.js';
 import { checkChannel, checkId, checkKey } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
+import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { ConnectionOptions, ExportedState } from './core/ports.js';
+import { LOAD_FAILURES_MAX, load } from './load.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
@@ -100,6 +102,49 @@ export interface PublisherOptions {
   readonly backoffCapMs?: number | undefined;
   /** Called once if the nodes refuse this publisher permanently. */
   readonly onRefused?: ((error: ErrorBody) => void) | undefined;
+}
+
+export const CONNECT_OPTIONS: readonly (keyof ClientOptions)[] = [
+  'user',
+  'token',
+  'getToken',
+  'apiKey',
+  'relay',
+  'after',
+  'transports',
+  'clientChannels',
+  'state',
+  'publishDeadlineMs',
+  'backoffBaseMs',
+  'backoffCapMs',
+];
+export const PUBLISH_OPTIONS: readonly (keyof OwnPublishOptions)[] = [
+  'id',
+  'keep',
+  'end',
+  'key',
+  'while',
+  'ifAbsent',
+  'replaces',
+  'echo',
+  'ownId',
+];
+
+const unknownOptions = new Map<string, true>();
+
+/** Warns once of each misspelled option, because a page with a script tag has no TypeScript. */
+export function checkOptions(options: object, known: readonly string[]): void {
+  for (const name in options) {
+    if (known.includes(name) || unknownOptions.has(name + known)) continue;
+    remember(unknownOptions, name + known, true, CLIENT_LIMITS.deferredMax);
+    load(
+      () => import('../wire/misspelling.js'),
+      (failures) => failures < LOAD_FAILURES_MAX,
+    ).then(
+      ({ warnOfMisspellings }) => warnOfMisspellings([name], known),
+      () => {},
+    );
+  }
 }
 
 /** Its groups are the `s` of a secure scheme, the host, the port and the path. */

@@ -8,7 +8,7 @@ import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { checkKeyOptions } from '../wire/key-fields.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
-import { connectionOptionsOf, itemOf, type PublisherOptions, type PublishOptions } from './options.js';
+import { checkOptions, connectionOptionsOf, itemOf, type PublisherOptions, type PublishOptions } from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
@@ -18,6 +18,15 @@ export interface OutgoingMessage extends PublishOptions {
   readonly data: unknown;
 }
 
+const OPTION_NAMES: readonly (keyof PublisherOptions)[] = [
+  'apiKey',
+  'token',
+  'getToken',
+  'publishDeadlineMs',
+  'backoffBaseMs',
+  'backoffCapMs',
+  'onRefused',
+];
 const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = [
   'channel',
   'data',
@@ -39,6 +48,7 @@ export class Publisher {
   readonly #runtime: Runtime;
 
   constructor(platform: Platform, urls: string | readonly string[], options: PublisherOptions = {}) {
+    checkOptions(options, OPTION_NAMES);
     const { apiKey, getToken, onRefused } = options;
     // where a WebSocket cannot work at all, it publishes with POST, as the transport `poll` does
     const load = () => loaderOf('websocket', platform, apiKey)().catch(loaderOf('poll', platform, apiKey));
@@ -99,6 +109,7 @@ export class Publisher {
   /** The fastest way to publish. `done` is called once, with the result or error. @throws HalodError if the message is invalid */
   send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
     checkKeyOptions(message, FIELD_NAMES);
+    checkOptions(message, FIELD_NAMES);
     const item = itemOf(message.channel, message.data, message);
     this.#runtime.run((now) => this.#core.publish(item, done, now));
   }

@@ -1,11 +1,12 @@
 /** The subscriptions of the application to one channel, which the client reads only once for all of them. */
 import type { After, WireMessage } from '../wire/client.js';
 import type { Presence } from '../wire/queries.js';
-import { CatchUp } from './catch-up.js';
+import type { CatchUp } from './catch-up.js';
 import type { ChannelState } from './channel-state.js';
 import type { MembersChange } from './core/channel-members.js';
 import type { ClientGap, ExportedChannel } from './core/ports.js';
 import type { ChannelReader } from './core/reader.js';
+import { LateCatchUp } from './late-catch-up.js';
 import { type ClientCalls, type Subscribed, Subscription, type SubscriptionParent } from './subscription.js';
 
 const UNCHANGED: MembersChange = { joined: [], updated: [], left: [] };
@@ -16,7 +17,7 @@ export class SharedChannel implements SubscriptionParent {
   readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
   /** Each with a `CatchUp` if it has ever been behind. */
-  readonly #subscriptions = new Map<Subscription, CatchUp | undefined>();
+  readonly #subscriptions = new Map<Subscription, LateCatchUp | undefined>();
   /** The `state` of the subscriptions that want it, which `#state` fills. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
@@ -42,7 +43,10 @@ export class SharedChannel implements SubscriptionParent {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
     const start = this.#subscriptions.size === 0 && !(isApart && after) ? undefined : this.#separateStart(after);
-    this.#subscriptions.set(subscription, start === undefined ? start : new CatchUp(subscription, this.#calls, start));
+    this.#subscriptions.set(
+      subscription,
+      start === undefined ? start : new LateCatchUp(subscription, this.#calls, start),
+    );
     if (wantsState && this.#reader.started) this.#provideState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
@@ -61,15 +65,17 @@ export class SharedChannel implements SubscriptionParent {
 
   /** The client must already get the channel's messages, or it would miss those that follow the state. The code is loaded on use. */
   #provideState(): void {
-    this.#importing = import('./channel-state.js').then(
-      ({ ChannelState }) => {
-        this.#state ??= new ChannelState(this.channel, this.#calls, this.#values);
-        this.#state.add(this.#withState);
-      },
-      (error: Error) => {
-        for (const subscription of this.#withState) subscription.fail(error);
-      },
-    );
+    const isWanted = (): boolean => this.#withState.some(({ closed }) => !closed);
+    this.#importing ??= this.#calls
+      .load(() => import('./channel-state.js'), isWanted)
+      .then(
+        ({ ChannelState }) => {
+          this.#importing = undefined;
+          this.#state ??= new ChannelState(this.channel, this.#calls, this.#values);
+          this.#state.add(this.#withState);
+        },
+        () => (this.#importing = undefined),
+      );
   }
 
   /** Where a later subscription begins; undefined if that is where the client's reader is. */
@@ -86,18 +92,25 @@ export class SharedChannel implements SubscriptionParent {
 
   deliver(message: WireMessage): void {
     this.#state?.onMessage(message);
-    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).deliver(message);
+    this.#tellAll((receiver) => receiver.deliver(message), true);
   }
 
   onGap(gap: ClientGap, before: After): void {
     this.#state?.load();
-    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onGap(gap, before);
+    this.#tellAll((receiver) => receiver.onGap(gap, before));
   }
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
     if (this.#withState.length > 0) this.#provideState();
-    for (const [subscription, catchUp] of this.#subscriptions) (catchUp ?? subscription).onSubscribed(event);
+    this.#tellAll((receiver) => receiver.onSubscribed(event));
+  }
+
+  #tellAll(tell: (receiver: Subscription | CatchUp) => void, isMessage?: boolean): void {
+    for (const [subscription, catchUp] of this.#subscriptions) {
+      if (catchUp) catchUp.call(tell, isMessage);
+      else tell(subscription);
+    }
   }
 
   onMembers(change: MembersChange, presence: Presence): void {
@@ -111,11 +124,14 @@ export class SharedChannel implements SubscriptionParent {
     const endAll = (): void => {
       for (const [subscription, catchUp] of this.#subscriptions) {
         const end = (): void => subscription.end(error, isReported);
-        if (hasChannelEnded && catchUp !== undefined) catchUp.onEnd(end);
+        if (hasChannelEnded && catchUp !== undefined) catchUp.call((loaded) => loaded.onEnd(end));
         else end();
       }
     };
-    if (hasChannelEnded && this.#importing) void this.#importing.then(() => this.#state?.loading).then(endAll);
+    if (hasChannelEnded && (this.#importing || this.#state))
+      void Promise.resolve(this.#importing)
+        .then(() => this.#state?.loading)
+        .then(endAll);
     else endAll();
   }
 
@@ -124,9 +140,9 @@ export class SharedChannel implements SubscriptionParent {
   /** A subscription with too many unread messages stops receiving, so that it does not delay the others, and catches up later. */
   onFull(subscription: Subscription): void {
     const catchUp = this.#subscriptions.get(subscription);
-    if (catchUp !== undefined) return catchUp.fallBehind();
+    if (catchUp !== undefined) return catchUp.call((loaded) => loaded.fallBehind());
     const progress = this.#reader.export();
-    this.#subscriptions.set(subscription, new CatchUp(subscription, this.#calls, progress.position, progress));
+    this.#subscriptions.set(subscription, new LateCatchUp(subscription, this.#calls, progress.position, progress));
   }
 
   endSubscription(subscription: Subscription, error?: Error): void {

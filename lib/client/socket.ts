@@ -1,4 +1,5 @@
 /** What `client.openSocket` returns. Only this shell is loaded with the page; the code behind it is loaded on first use. */
+import { LOAD_FAILURES_MAX, load } from './load.js';
 import type { SocketHost } from './socket-session.js';
 
 export interface ByteSocketEvents {
@@ -82,7 +83,10 @@ export function openSocket(name: string, host: SocketHost): ByteSocket {
     socket.dispatchEvent?.(event);
     (socket[`on${type}`] as ((event: Event) => void) | null)?.(event);
   };
-  import('./socket-session.js').then(
+  load(
+    () => import('./socket-session.js'),
+    (failures) => failures < LOAD_FAILURES_MAX && !socket.readyState,
+  ).then(
     ({ SocketSession }) =>
       new SocketSession({ name, socket: socket as never, incoming, outgoing, listened, emit }, host),
     (error: Error) => {

@@ -83,6 +83,8 @@ export interface ClientCalls {
   emitGap(gap: ClientGap): void;
   /** A subscription that `ready()` may have waited for is active or closed. */
   onActive(): void;
+  /** Loads a part of the client, and tries again for as long as it is wanted and the client is open. */
+  load<T>(importPart: () => Promise<T>, isWanted: () => boolean): Promise<T>;
   /** No subscription is left. */
   stopReading(): void;
 }
@@ -96,6 +98,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   readonly #calls: ClientCalls;
   /** Knows which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
   reader: ChannelReader;
+  /** For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have. */
+  changedKey: string | undefined;
   #oldest: string | undefined;
   /** One for each iterator, and `#unclaimed`. */
   readonly #backlogs = new Set<Backlog<T>>();
@@ -234,7 +238,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   /** The state has changed, or is known for the first time. */
-  onState(): void {
+  onState(changedKey?: string): void {
+    this.changedKey = changedKey;
     if (!this.#isClosed) this.emit('state', this.state);
     while (this.#held !== undefined && !this.#isClosed) {
       const next = this.#held.shift();

@@ -6,7 +6,12 @@
 /** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */
 export function meantName(name: string, known: readonly string[]): string | undefined {
   const typed = lettersOf(name);
-  return known.find((meant) => lettersOf(meant) === typed) ?? known.find((meant) => isNear(typed, lettersOf(meant)));
+  const near = known.filter((meant) => isNear(typed, lettersOf(meant)));
+  // `kep` is near both `key` and `keep`, but has only letters of the second
+  const foreignLetters = (meant: string): number => [...typed].filter((c) => !lettersOf(meant).includes(c)).length;
+  return (
+    near.find((meant) => lettersOf(meant) === typed) ?? near.sort((a, b) => foreignLetters(a) - foreignLetters(b))[0]
+  );
 }
 
 function lettersOf(name: string): string {
@@ -14,7 +19,7 @@ function lettersOf(name: string): string {
 }
 
 function isNear(typed: string, meant: string): boolean {
-  if (typed.length > 4 && meant.includes(typed)) return true;
+  if (typed === meant || (typed.length > 4 && meant.includes(typed))) return true;
   // every name of two letters is one typo away from many others
   if (meant.length < 3) return typed === meant[1]! + meant[0];
   const typos = meant.length < 7 ? 1 : 2;
@@ -28,4 +33,17 @@ function isNear(typed: string, meant: string): boolean {
 function shortened(name: string, count: number): string[] {
   if (count === 0) return [name];
   return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
+}
+
+const warned = new Set<string>();
+const WARNINGS_MAX = 100;
+
+/** For the options of a call in the application's own process. Each misspelling is logged once. */
+export function warnOfMisspellings(names: readonly string[], known: readonly string[]): void {
+  for (const name of names) {
+    const meant = known.includes(name) ? undefined : meantName(name, known);
+    if (meant === undefined || warned.has(name) || warned.size >= WARNINGS_MAX) continue;
+    warned.add(name);
+    console.warn('halod: %s', `the option ${name} is ignored; did you mean ${meant}?`);
+  }
 }

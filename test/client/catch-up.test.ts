@@ -4,7 +4,7 @@ import { ChannelReader } from '../../lib/client/core/reader.js';
 import { SharedChannel } from '../../lib/client/shared-channel.js';
 import type { ClientCalls } from '../../lib/client/subscription.js';
 import type { HistoryOptions } from '../../lib/wire/queries.js';
-import { FILLING, PADDING } from './cluster.js';
+import { FILLING, PADDING, until } from './cluster.js';
 import { L1, message } from './script.js';
 
 /** Message `n` of the channel, counted from 1. */
@@ -34,14 +34,42 @@ test('if a channel ends while a slow loop catches up, the loop still gets every 
     client: { history },
     core: { readers, isFullySubscribed: false },
     onActive: () => undefined,
+    load: (importPart: () => Promise<unknown>) => importPart(),
     isForApplication: () => true,
   };
   const channel = new SharedChannel('log', parent as unknown as ClientCalls);
   channel.subscribe('now');
   const loop = channel.subscribe('start')[Symbol.asyncIterator]();
-  await new Promise((resolve) => setImmediate(resolve));
-  t.is(published, total);
+  await until('the channel has ended', () => published === total);
   const seen: string[] = [];
   for (let next = await loop.next(); next.done !== true; next = await loop.next()) seen.push(next.value.id);
   t.is(seen.length, total);
+});
+
+test('what arrives while the code for catching up is still loading is not lost, however much it is', async (t) => {
+  const total = 3_000;
+  let published = 0;
+  let finishLoading!: () => void;
+  const loaded = new Promise<void>((resolve) => (finishLoading = resolve));
+  const history = async (_channel: string, options: HistoryOptions) =>
+    options.after === 'now' ? { messages: [], position: `1~${L1}.0`, gap: false } : historyAfter(published, options);
+  const parent = {
+    client: { history },
+    core: { readers: new Map([['log', new ChannelReader('log', 'start')]]), isFullySubscribed: false },
+    onActive: () => undefined,
+    load: (importPart: () => Promise<unknown>) => loaded.then(importPart),
+    isForApplication: () => true,
+  };
+  const channel = new SharedChannel('log', parent as unknown as ClientCalls);
+  channel.subscribe('start').on('message', () => undefined);
+  const seen: number[] = [];
+  const late = channel.subscribe('now').on('message', ({ id }) => seen.push(Number(id)));
+  while (published < total) channel.deliver(numbered(++published));
+  channel.end(undefined, true);
+  finishLoading();
+  await until('the subscription has ended', () => late.closed);
+  t.deepEqual(
+    seen,
+    Array.from({ length: total }, (_, i) => i + 1),
+  );
 });

@@ -28,6 +28,7 @@ async function subscribe() {
   const calls = {
     client: { history },
     core,
+    load: (importPart: () => Promise<unknown>) => importPart(),
     onActive: ignore,
     stopReading: ignore,
     isForApplication: ignore,

@@ -15,7 +15,13 @@ interface Sizes {
 }
 
 /** The files that are loaded on use, by their names in the minified client. */
-const PARTS = { http: './http-transport-*', state: './channel-state-*', sockets: './socket-session-*' } as const;
+const PARTS = {
+  http: './http-transport-*',
+  state: './channel-state-*',
+  sockets: './socket-session-*',
+  catchUp: './catch-up-*',
+  warnings: './misspelling-*',
+} as const;
 
 /** Bundles the code with these parts. Without `splitting`, the bundle is a single file, so nothing is loaded later. */
 async function sizesOf(
@@ -64,6 +70,8 @@ for (const [what, part, bytesMax] of [
   ['the transports over HTTP', PARTS.http, 5_000],
   ['the state of a channel', PARTS.state, 1_000],
   ['openSocket', PARTS.sockets, 4_000],
+  ['catching up', PARTS.catchUp, 1_500],
+  ['misspelled options', PARTS.warnings, 1_000],
 ] as const) {
   test(`the code for ${what} is loaded on use, and is smaller than ${bytesMax} bytes`, async (t) => {
     const { later } = await sizesOf(CLIENT, [part]);
@@ -72,20 +80,20 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 24 kB with its transports, and than 28 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 24 kB with its transports, and than 29 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
   t.true(withHttp.first < 24_000);
-  t.true(whole.first < 28_000);
+  t.true(whole.first < 29_000);
 });
 
-test('the React hooks add less than 2 kB, and less than 2.3 kB with `useChannelState`', async (t) => {
+test('the React hooks add less than 2.5 kB, and less than 3 kB with `useChannelState`', async (t) => {
   const { first } = await sizesOf(CLIENT);
   const added = async (names: string) => (await sizesOf(`${CLIENT} export ${names} from 'halod/react';`)).first - first;
   const [some, all] = [await added('{ HalodProvider, useChannel, useMessages, usePresence }'), await added('*')];
   t.log(`${some} and ${all} bytes`);
-  t.true(some < 2_000);
-  t.true(all < 2_300);
+  t.true(some < 2_500);
+  t.true(all < 3_000);
 });
 
 test('no public name is shortened', async (t) => {

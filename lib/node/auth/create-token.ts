@@ -4,6 +4,7 @@ import { duration, SECOND, YEAR } from '../../config/kinds.js';
 import { readValue } from '../../config/values.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 
@@ -23,9 +24,21 @@ export interface NewToken {
   readonly issuer?: string;
 }
 
+const OPTION_NAMES: readonly (keyof NewToken)[] = [
+  'user',
+  'secret',
+  'expires',
+  'channels',
+  'sockets',
+  'info',
+  'audience',
+  'issuer',
+];
+
 /** @throws HalodError `bad-request`, or OptionError for an invalid time */
 export async function createToken(token: NewToken): Promise<string> {
   const { user, secret, expires = '1h', channels, sockets, info, audience, issuer } = token;
+  warnOfMisspellings(Object.keys(token), OPTION_NAMES);
   if (checkUser(user) === '') throw new HalodError('bad-request', 'a token needs a user');
   // a secret that is undefined would sign with an empty key
   if (typeof secret !== 'string' || secret === '')
