@@ -11,16 +11,14 @@ import {
   useEffect,
   useMemo,
   useRef,
-  useState,
   useSyncExternalStore,
 } from 'react';
-import type { Client, ClientOptions, Message, Presence, PresenceState, Subscription } from '../client/index.js';
+import type { Client, ClientOptions, Message, Presence, PresenceState } from '../client/index.js';
 import type { View, ViewSource, ViewStatus } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
+import { ViewedPresence } from './viewed-presence.js';
 import { type StateView, ViewedState } from './viewed-state.js';
-
-const NO_READERS: Presence = { users: [], count: 0, members: [], anonymous: 0 };
 
 const Context = createContext<ViewedChannels | undefined>(undefined);
 
@@ -74,31 +72,17 @@ export interface SharedPresence<S> extends Omit<Presence, 'members'> {
 
 /**
  * Returns who reads the channel. `state` is what others see of this user, such as `{ typing: true }`. The hook sends it after
- * each render that changes it.
+ * each render that changes it, and removes its fields when the component leaves the channel.
  */
 export function usePresence<S extends PresenceState | object = PresenceState>(
   channel: string,
   state?: S,
 ): SharedPresence<S> {
   const channels = useChannels();
-  const [present, setPresent] = useState(NO_READERS);
-  const subscriptionRef = useRef<Subscription>(undefined);
-  useEffect(() => {
-    const subscription = channels.client().subscribe(channel, { presence: true });
-    subscription.on('presence', setPresent);
-    subscriptionRef.current = subscription;
-    return () => subscription.close();
-  }, [channels, channel]);
+  const viewed = useMemo(() => new ViewedPresence(channels.client, channel), [channels, channel]);
+  const present = useSyncExternalStore(viewed.listen, viewed.snapshot, viewed.snapshot);
   const json = JSON.stringify(state ?? {});
-  const lastState = useRef<PresenceState>({});
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a new subscription needs the state too
-  useEffect(() => {
-    const newState: PresenceState = JSON.parse(json);
-    // `setPresence` keeps fields that it is not given, so set the previous ones to undefined
-    const removals = Object.keys(lastState.current).map((key) => [key, undefined]);
-    subscriptionRef.current?.setPresence({ ...Object.fromEntries(removals), ...newState });
-    lastState.current = newState;
-  }, [channels, channel, json]);
+  useEffect(() => viewed.show(JSON.parse(json)), [viewed, json]);
   return present as SharedPresence<S>;
 }
 

@@ -65,6 +65,12 @@ export abstract class View<Shown extends ViewStatus> {
     const client = this.source.client();
     const subscription = this.subscribe(this.#position);
     this.#subscription = subscription;
+    // `<Activity>` shows a component again with the view that it had
+    if (this.#shown) {
+      const { error: _, ...shown } = this.#shown;
+      this.#shown = shown as Shown;
+      this.set({ status: 'connecting' });
+    }
     const onState = (): void => {
       if (client.state.state === 'connecting') this.set({ status: 'connecting' });
     };
@@ -86,3 +92,6 @@ export abstract class View<Shown extends ViewStatus> {
     subscription.close();
   }
 }
+
+/** A listener for messages that a hook does not need, which would otherwise wait for the first one. */
+export function ignore(): void {}

@@ -2,6 +2,7 @@
 import { withEdit } from '../client/edits.js';
 import type { Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
 import type { OwnPublishOptions } from '../client/options.js';
+import { MessageList } from './message-list.js';
 import { View, type ViewSource, type ViewStatus } from './view.js';
 
 /** Maximum length of the list. Above it the oldest messages are removed; `loadOlder` can load them again. */
@@ -48,7 +49,7 @@ export class ViewedChannel extends View<ChannelView> {
   };
   readonly #options: ViewOptions;
   /** The messages that the nodes have stored. */
-  #stored: Message[] = [];
+  readonly #stored = new MessageList();
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
   /** Ids of own messages that are in `#stored` by their result. When one arrives, it moves to its true place. */
@@ -81,8 +82,7 @@ export class ViewedChannel extends View<ChannelView> {
     const client = this.source.client();
     const { id = randomId(), keep, key, replaces, end, echo } = options;
     const isListed = keep !== false && echo !== false && !key && !replaces && !end;
-    const isShown =
-      options.id !== undefined && (this.#pending.has(id) || this.#stored.some((other) => other.id === id));
+    const isShown = options.id !== undefined && (this.#pending.has(id) || this.#stored.has(id));
     if (!isListed || isShown) return client.publish(this.source.channel, data, options);
     const { user } = client;
     const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
@@ -104,41 +104,44 @@ export class ViewedChannel extends View<ChannelView> {
     const { id } = message;
     if (message.keep === false || message.key !== undefined || this.#preloadedIds.delete(id)) return;
     this.#pending.delete(id);
-    if (this.#unplaced.delete(id)) this.#stored = this.#stored.filter((other) => other.id !== id);
-    if (this.#stored.push(message) > MESSAGES_MAX) {
-      this.#stored.splice(0, this.#stored.length - MESSAGES_MAX);
-      this.#olderThan = undefined;
-    }
+    if (this.#unplaced.delete(id)) this.#stored.delete(id);
+    this.#stored.push(message);
+    if (this.#stored.trim(MESSAGES_MAX)) this.#olderThan = undefined;
     this.renderSoon();
   }
 
   #onEdited(edit: Message): void {
     if (this.#loading) this.#recentEdits.push(edit);
-    this.#stored = this.#stored.map((message) => withEdit(message, edit));
+    this.#stored.edit(edit);
     this.renderSoon();
   }
 
   /** `id` is null if all messages so far were deleted. */
   #onDeleted(id: string | null): void {
-    this.#stored = this.#stored.filter((message) => id !== null && message.id !== id);
-    if (id !== null) this.#pending.delete(id);
-    // new messages may have the ids of earlier ones
-    else this.#preloadedIds.clear();
-    this.render();
+    if (id === null) {
+      this.#stored.trim(0);
+      // new messages may have the ids of earlier ones
+      this.#preloadedIds.clear();
+    } else {
+      this.#stored.delete(id);
+      this.#pending.delete(id);
+    }
+    this.renderSoon();
   }
 
   protected render(): void {
-    this.set({ messages: [...this.#stored, ...this.#pending.values()] });
+    this.set({ messages: this.#stored.messages.concat([...this.#pending.values()]) });
   }
 
   async #loadOlder(limit: number): Promise<boolean> {
-    const before = this.#olderThan ?? this.#stored[0]?.position;
+    const before = this.#olderThan ?? this.#stored.messages[0]?.position;
     const { messages } = await this.source.client().history(this.source.channel, { before, limit });
-    const shownIds = new Set([...this.#stored.map(({ id }) => id), ...this.#pending.keys()]);
-    const older = messages.filter(({ id, key }) => key === undefined && !shownIds.has(id));
+    const older = messages.filter(
+      ({ id, key }) => key === undefined && !this.#stored.has(id) && !this.#pending.has(id),
+    );
     if (before === undefined) this.#preloadedIds = new Set(older.map(({ id }) => id));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
-    this.#stored = [...older.map((message) => this.#recentEdits.reduce(withEdit, message)), ...this.#stored];
+    this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));
     this.render();
     if (messages.length === limit) return true;
     // with large messages a node returns fewer than `limit`

@@ -1,6 +1,7 @@
 /** The keys of one channel, shared by all components that show them. */
 import type { KeyOptions, PublishedResult, Subscription } from '../client/index.js';
-import { View, type ViewStatus } from './view.js';
+import { StateVersions } from './state-versions.js';
+import { ignore, View, type ViewStatus } from './view.js';
 
 export interface StateView<V = unknown> extends ViewStatus {
   /** The newest value of each key, in a new map after each change. It is empty until `status` is first `connected`. */
@@ -20,19 +21,22 @@ export class ViewedState extends View<StateView> {
     remove: (key) => this.initial.set(key, null),
   };
   /** undefined until the subscription knows them. */
-  #values: ReadonlyMap<string, unknown> | undefined;
+  #versions: StateVersions | undefined;
 
   protected subscribe(): Subscription {
-    this.#values = undefined;
+    this.#versions = undefined;
     const subscription = this.source.client().subscribe(this.source.channel, { state: true });
     return (
       subscription
         .on('state', (values) => {
-          if (this.#values === undefined) this.set({ state: new Map(values), status: 'connected' });
-          else this.renderSoon();
-          this.#values = values;
+          if (this.#versions === undefined) {
+            this.#versions = new StateVersions(values);
+            return this.set({ state: this.#versions.version(), status: 'connected' });
+          }
+          this.#versions.onChange(subscription.changedKey);
+          this.renderSoon();
         })
-        .on('subscribed', () => this.#values && this.set({ status: 'connected' }))
+        .on('subscribed', () => this.#versions && this.set({ status: 'connected' }))
         // the state is loaded again after a gap, and messages that no listener takes would pile up
         .on('gap', ignore)
         .on('message', ignore)
@@ -40,8 +44,6 @@ export class ViewedState extends View<StateView> {
   }
 
   protected render(): void {
-    if (this.#values) this.set({ state: new Map(this.#values) });
+    if (this.#versions) this.set({ state: this.#versions.version() });
   }
 }
-
-function ignore(): void {}

@@ -5,7 +5,7 @@ import React, { createElement, type ReactNode, StrictMode } from 'react';
 import type { Root } from 'react-dom/client';
 import { renderToString } from 'react-dom/server';
 import { type Client, connect, type PresenceState } from '../../lib/client/index.js';
-import { createNode } from '../../lib/index.js';
+import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
 import {
   type ChannelView,
   HalodProvider,
@@ -31,6 +31,7 @@ const act = React.act ?? (await import('react-dom/test-utils')).act;
 
 interface Room {
   readonly url: string;
+  readonly node: Node;
   readonly client: Client;
   /** The page, rendered in StrictMode. */
   readonly page: Element;
@@ -38,8 +39,13 @@ interface Room {
 }
 
 /** Shows these components. Their channel already has `count` messages, with the data 0, 1, 2 … */
-async function open(t: ExecutionContext, children: ReactNode, count = 0): Promise<Room> {
-  const node = await createNode({ port: 0, history: 2_000 });
+async function open(
+  t: ExecutionContext,
+  children: ReactNode,
+  count = 0,
+  options: CreateNodeOptions = {},
+): Promise<Room> {
+  const node = await createNode({ port: 0, history: 2_000, ...options });
   const client = connect(node.url, { user: 'alice' });
   for (let n = 0; n < count; n++) await client.publish('room', n);
   const page = document.createElement('main');
@@ -52,7 +58,7 @@ async function open(t: ExecutionContext, children: ReactNode, count = 0): Promis
     await client.close();
     await node.close();
   });
-  return { url: node.url, client, page, show };
+  return { url: node.url, node, client, page, show };
 }
 
 /** Lets React render until the page shows this text. */
@@ -219,6 +225,63 @@ test.serial('a page shows the present users and their states', async (t) => {
   await untilShows(t, room, 'alice{"typing":true} and 0');
   await room.show(createElement(People, { status: 'away' }));
   await untilShows(t, room, 'alice{"status":"away"} and 0');
+});
+
+/** What each render of a `Members` has shown. */
+const rendered: string[] = [];
+
+function Members({ name }: { readonly name: string }): ReactNode {
+  rendered.push(`${name}: ${usePresence(name).users}`);
+  return createElement('p', null, rendered.at(-1));
+}
+
+test.serial('no render shows the members of a channel that the component has left, or was kicked from', async (t) => {
+  const room = await open(t, createElement(Members, { name: 'room' }), 0, {
+    authorize: (_who, _action, name) => name !== 'shut',
+  });
+  await untilShows(t, room, 'room: alice');
+  await room.show(createElement(Members, { name: 'shut' }));
+  t.false(rendered.includes('shut: alice'));
+  await room.show(createElement(Members, { name: 'room' }));
+  await untilShows(t, room, 'room: alice');
+  room.client.on('error', () => undefined);
+  await act(() => room.node.kick('alice', 'room'));
+  await untilShows(t, room, 'room: ');
+});
+
+test.serial('a component that unmounts takes its presence fields with it, and leaves those of others', async (t) => {
+  const staying = createElement(People, { key: 1, status: 'here' });
+  const room = await open(t, [staying, createElement(People, { key: 2, status: 'busy', typing: true })]);
+  const both = 'alice{"status":"busy","typing":true} and 0';
+  await untilShows(t, room, `${both} / ${both}`);
+  await room.show([staying]);
+  await untilShows(t, room, 'alice{"status":"here"} and 0');
+});
+
+function OneKey(): ReactNode {
+  keys = useChannelState<number>('room');
+  return createElement('p', null, `${keys.state.size} ${keys.state.get('k7')}`);
+}
+
+test.serial('a change of one key among thousands neither copies the others nor changes earlier maps', async (t) => {
+  const room = await open(t, null);
+  await Promise.all(Array.from({ length: 2_000 }, (_, i) => room.node.publish('room', 0, { key: `k${i}` })));
+  await room.show(createElement(OneKey));
+  await untilShows(t, room, '2000 0');
+  const first = keys.state;
+  let copies = 0;
+  const { state } = room.client.subscribe('room', { state: true }).on('message', () => undefined);
+  const iterate = state[Symbol.iterator].bind(state);
+  Object.assign(state, { [Symbol.iterator]: () => ++copies && iterate() });
+  for (let n = 1; n <= 5; n++) {
+    await act(() => keys.set('k7', n));
+    await untilShows(t, room, `2000 ${n}`);
+  }
+  await act(() => keys.remove('k7'));
+  await untilShows(t, room, '1999 undefined');
+  t.is(copies, 0);
+  t.is(first.get('k7'), 0);
+  t.deepEqual([...keys.state], [...state]);
 });
 
 test.serial('a provider with a URL connects once, and disconnects when the page is gone', async (t) => {

@@ -1,0 +1,55 @@
+/** Stored messages in their order, with an index by id, so that a change does not look into every message. */
+import { withEdit } from '../client/edits.js';
+import type { Message } from '../client/index.js';
+
+export class MessageList {
+  #messages: Message[] = [];
+  /** Ids are unique only for each user. */
+  readonly #byId = new Map<string, Message[]>();
+
+  get messages(): readonly Message[] {
+    return this.#messages;
+  }
+
+  has(id: string): boolean {
+    return this.#byId.has(id);
+  }
+
+  push(message: Message): void {
+    this.#messages.push(message);
+    this.#index(message);
+  }
+
+  prepend(older: readonly Message[]): void {
+    this.#messages = older.concat(this.#messages);
+    for (const message of older) this.#index(message);
+  }
+
+  edit(edit: Message): void {
+    const found = this.#byId.get(edit.id) ?? [];
+    for (const [i, message] of found.entries()) {
+      found[i] = withEdit(message, edit);
+      this.#messages[this.#messages.indexOf(message)] = found[i];
+    }
+  }
+
+  delete(id: string): void {
+    for (const message of this.#byId.get(id) ?? []) this.#messages.splice(this.#messages.indexOf(message), 1);
+    this.#byId.delete(id);
+  }
+
+  /** Removes the oldest messages above this number. Returns whether there were any. */
+  trim(length: number): boolean {
+    const removed = this.#messages.splice(0, this.#messages.length - length);
+    for (const message of removed) {
+      const rest = this.#byId.get(message.id)!.filter((other) => other !== message);
+      if (rest.length > 0) this.#byId.set(message.id, rest);
+      else this.#byId.delete(message.id);
+    }
+    return removed.length > 0;
+  }
+
+  #index(message: Message): void {
+    this.#byId.set(message.id, [...(this.#byId.get(message.id) ?? []), message]);
+  }
+}
