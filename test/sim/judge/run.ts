@@ -1,6 +1,7 @@
 /** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
 import { ruleOf } from '../../../lib/core/channel/options.js';
 import { TIMINGS } from '../../../lib/core/membership/options.js';
+import type { Core } from '../../../lib/core/node.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
 import { Callers } from '../model/callers.js';
@@ -11,7 +12,7 @@ import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { NodeDoor } from './node-door.js';
-import { type JudgeFault, type JudgeScenario, MEET_MS, NODES_MAX, type Step, USERS_START_MS } from './scenario.js';
+import { type JudgeFault, type JudgeScenario, NODES_MAX, NOTICE_MS, type Step, USERS_START_MS } from './scenario.js';
 import { UserProgram } from './user-program.js';
 
 export interface JudgeOutcome {
@@ -22,7 +23,9 @@ export interface JudgeOutcome {
 }
 
 /** After the last answer: bound keys have followed their holders, and readers have everything. */
-const SETTLE_MS = 9_000;
+const SETTLE_MS = 11_000;
+const MEET_MS = 2_000;
+const POLL_MS = 100;
 const REST_MS = 16.5 * 60_000;
 /** A client gives up after 30 s. */
 const ANSWER_MS = 40_000;
@@ -69,15 +72,15 @@ class JudgeRun {
     for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
     try {
       world.run(scenario.endsAt + 1);
-      const isBusy = () => this.#stopped.size > 0 || this.#callers.unanswered > 0;
+      const isBusy = () => history.outages.some(({ to }) => to === NEVER) || this.#callers.unanswered > 0;
       for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
-      if (isBusy()) this.#violations.push({ rule: 'available', what: 'a call has no answer, or a drain no end' });
-      const calmAt = Math.max(0, ...history.outages.map(({ to }) => to)) + MEET_MS[timing];
-      this.#lookAfter(SETTLE_MS + (isBusy() ? 0 : Math.max(0, calmAt - this.#time)));
+      if (isBusy())
+        this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
+      this.#lookAfter(SETTLE_MS);
       if (scenario.rests) this.#lookAfter(REST_MS);
       const limitsOf = (channel: string) => ruleOf(options, channel).history;
       const settings = { acks: options.acks, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
-      this.#violations.push(...judge(history, { ...settings, meetMs: MEET_MS[timing] }));
+      this.#violations.push(...judge(history, { ...settings, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS }));
     } catch (error) {
       this.#violations.push({ rule: 'crash', what: error instanceof Error ? error.stack! : String(error) });
     }
@@ -112,18 +115,18 @@ class JudgeRun {
   #inject(fault: JudgeFault): void {
     const world = this.#world;
     if (fault.kind === 'jump') {
-      const outage = this.#begin('unreachable', this.#members);
+      // nodes cannot meet while they are suspended
+      const recent = this.#callers.history.outages.filter(({ to }) => to !== NEVER && to + MEET_MS > this.#time);
+      for (const outage of [...recent, this.#begin('unsettled', this.#members)]) this.#end(outage);
       world.jump(fault.ms);
-      outage.to = this.#time;
-    } else if (fault.kind === 'grow') {
+    } else if (fault.kind === 'restore') this.#restore();
+    else if (fault.kind === 'grow') {
       this.#members.push(...fault.nodes);
       for (const host of fault.nodes) world.start(host);
-      this.#begin('joining', fault.nodes).to = this.#time;
+      this.#end(this.#begin('unsettled', fault.nodes));
     } else if (fault.kind === 'cut' || fault.kind === 'stall') {
       const outage = this.#begin('unreachable', fault.nodes);
-      world.at(world.now + fault.forMs, () => {
-        outage.to = this.#time;
-      });
+      world.at(world.now + fault.forMs, () => this.#end(outage));
       if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.resets);
       else for (const host of fault.nodes) world.stall(host, fault.forMs);
     } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs);
@@ -149,9 +152,41 @@ class JudgeRun {
       if (world.hosts[host]!.process !== undefined) return world.at(world.now + 200, restart);
       world.start(host);
       this.#stopped.delete(host);
-      outage.to = this.#time;
+      this.#end(outage);
     };
     world.at(world.now + forMs, restart);
+  }
+
+  #restore(): void {
+    const records = this.#cores.flatMap((core) => [...core.channels.backup()]);
+    for (const host of this.#members) this.#stop(host, 'kill', 200);
+    for (const host of this.#members) this.#world.hosts[host]!.disk.set('journal', host === 0 ? [records] : []);
+  }
+
+  get #cores(): Core[] {
+    return this.#members.flatMap(
+      (host) => (this.#world.hosts[host]!.process?.program as DeliveryNodeProgram)?.core ?? [],
+    );
+  }
+
+  /** The outage ends as soon as all running nodes have one table, in which exactly they are alive. */
+  #end(outage: Outage): void {
+    outage.to = NEVER;
+    this.#world.at(this.#world.now + POLL_MS, () => {
+      const cores = this.#cores;
+      const ids = cores
+        .map(({ id }) => id)
+        .sort()
+        .join();
+      const agrees = (core: Core): boolean => {
+        if (core.state !== 'serving') return false;
+        const { iteration, nodes } = core.cluster();
+        const alive = nodes.filter(({ state }) => state === 'alive').map(({ id }) => id);
+        return iteration === cores[0]!.cluster().iteration && alive.sort().join() === ids;
+      };
+      if (cores.length > 0 && cores.every(agrees)) outage.to = this.#time;
+      else this.#end(outage);
+    });
   }
 
   #begin(kind: Outage['kind'], hosts: readonly number[]): Outage {

@@ -12,6 +12,8 @@ export type JudgeFault =
   /** The nodes lose touch with the others, but not with clients. `resets`: their links break, instead of falling silent. */
   | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly resets: boolean }
   | { readonly kind: 'grow'; readonly nodes: readonly number[] }
+  /** All nodes lose their history, and one starts from a backup of them all. */
+  | { readonly kind: 'restore' }
   /** All clocks are put forward. */
   | { readonly kind: 'jump'; readonly ms: number };
 
@@ -36,11 +38,11 @@ export interface JudgeScenario {
 
 export const NODES_MAX = 6;
 export const USERS_START_MS = 1_500;
-/** The time that nodes need to meet, for each preset of their timing. */
-export const MEET_MS = { local: 5_000, lan: 8_000 } as const;
+/** The time that nodes need to notice that one is down, or that it is back, for each preset of their timing. */
+export const NOTICE_MS = { local: 4_000, lan: 6_000 } as const;
 
-const FAULT_KINDS = ['kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'jump'] as const;
-const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000];
+const FAULT_KINDS = ['kill', 'kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'restore'] as const;
+const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000, 35_000];
 const JUMPS_MS = [3 * 60_000, 17 * 60_000, 2 * 3_600_000, 8 * 86_400_000];
 const LARGE_BYTES = 1_500;
 const SMALL_MEMORY_BYTES = 512 * 1024;
@@ -49,7 +51,7 @@ const HISTORIES: readonly HistoryLimits[] = [
   USUAL,
   USUAL,
   ...[0, 1, 3, 8].map((messages) => ({ ...USUAL, messages })),
-  { ...USUAL, bytes: 2 * LARGE_BYTES },
+  ...[2, 3].map((times) => ({ ...USUAL, bytes: times * LARGE_BYTES })),
 ];
 
 export function makeJudgeScenario(seed: number, profile: string): JudgeScenario {
@@ -67,7 +69,7 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),
   };
-  const { faults, endsAt } = makeFaults(random, nodes, MEET_MS[timing]);
+  const { faults, endsAt } = makeFaults(random, nodes, NOTICE_MS[timing]);
   const workload = new Workload(new SeededRandom(seed, 6), channels, LARGE_BYTES);
   const steps: Step[] = [...faults, ...workload.opening().map((operation) => ({ at: USERS_START_MS, ...operation }))];
   for (const at of timesOfOperations(random, faults, endsAt)) {
@@ -80,10 +82,11 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
   return { seed, profile, nodes, timing, options, channels, relay: random.chance(0.3), faults: steps, endsAt, rests };
 }
 
-function makeFaults(random: SeededRandom, nodes: number, meetMs: number): { faults: Step[]; endsAt: number } {
+function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { faults: Step[]; endsAt: number } {
   const overlap = random.chance(0.35);
   // an empty disk beside another fault may lose what was acknowledged
-  const possible = FAULT_KINDS.filter((kind) => kind !== 'wipe' || !overlap);
+  const possible = FAULT_KINDS.filter((kind) => !overlap || (kind !== 'wipe' && kind !== 'restore'));
+  const jumps = random.chance(0.4);
   const kinds = [random.pick(possible), ...possible.filter(() => random.chance(0.3))];
   const faults: Step[] = [];
   let members = nodes;
@@ -95,10 +98,8 @@ function makeFaults(random: SeededRandom, nodes: number, meetMs: number): { faul
     const all = random.shuffled(Array.from({ length: members }, (_, i) => i));
     const resets = random.chance(0.5);
     let fault: JudgeFault;
-    if (kind === 'jump') {
-      fault = { kind, ms: random.pick(JUMPS_MS) };
-      if (kinds.some((other) => other !== kind)) left++;
-    } else if (kind === 'grow') {
+    if (kind === 'restore') fault = { kind };
+    else if (kind === 'grow') {
       const added = Array.from({ length: Math.min(NODES_MAX - members, 1 + random.below(3)) }, () => members++);
       fault = { kind, nodes: added };
     } else if (kind === 'outage') fault = { kind: 'kill', nodes: all.slice(0, 2 + random.below(members - 1)), forMs };
@@ -106,7 +107,11 @@ function makeFaults(random: SeededRandom, nodes: number, meetMs: number): { faul
     else fault = { kind, nodes: all.slice(0, 1), forMs, ...(kind === 'cut' && { resets }) } as JudgeFault;
     faults.push({ at, ...fault });
     const lengthMs = 'forMs' in fault ? forMs : 0;
-    endsAt = Math.max(endsAt, at + lengthMs + meetMs + 2_000);
+    if (jumps && random.chance(0.7)) {
+      const jumpAt = at + Math.round(random.pick([-20, -500, random.between(0, lengthMs)]));
+      faults.push({ at: jumpAt, kind: 'jump', ms: random.pick(JUMPS_MS) });
+    }
+    endsAt = Math.max(endsAt, at + lengthMs + noticeMs + 2_000);
     at = overlap ? at + Math.round(random.between(0, lengthMs + 3_000)) : endsAt;
   }
   return { faults, endsAt };
@@ -115,7 +120,7 @@ function makeFaults(random: SeededRandom, nodes: number, meetMs: number): { faul
 function timesOfOperations(random: SeededRandom, faults: readonly Step[], endsAt: number): number[] {
   const firstAt = USERS_START_MS + 200;
   const edges = faults.flatMap((fault) => [fault.at, fault.at + ('forMs' in fault ? fault.forMs : 0)]);
-  const times = Array.from({ length: random.pick([30, 60, 120]) }, () => {
+  const times = Array.from({ length: random.pick([30, 60, 120, 240]) }, () => {
     if (random.chance(0.1)) return random.between(firstAt, firstAt + 1_500);
     if (random.chance(0.5)) return random.between(firstAt, endsAt);
     return random.pick(edges) + random.between(-0.5, 1) * random.pick([10, 300, 3_000]);

@@ -82,9 +82,7 @@ export class ChannelModel {
     // an owner writes too: it removes bound and expired keys, and repeats a value or an edit that readers may disagree on
     const expiring = this.writes.filter((other) => other.kind === 'set' && this.#mayExpire(other, NEVER));
     const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.writes.filter((w) => w.key ?? w.target);
-    // a retry may be stored by a second owner
-    const retried = later.filter(({ calledAt, returnedAt }) => !this.#timeline.isCalm(calledAt, returnedAt));
-    const entries = [...later, ...expiring, ...disputed, ...retried];
+    const entries = [...later, ...expiring, ...disputed];
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;
     return entries.length <= limits.messages && bytes <= limits.bytes && at - write.calledAt < limits.ageMs - 1_000;

@@ -62,10 +62,10 @@ export interface Reading {
 
 /**
  * `down`: the nodes do not run. `unreachable`: they are stalled or cut off; of a split, these are the smaller side.
- * `joining`: they are new.
+ * `unsettled`: they are new, or all clocks were put forward. It lasts until all running nodes agree on the members again.
  */
 export interface Outage {
-  readonly kind: 'down' | 'unreachable' | 'joining';
+  readonly kind: 'down' | 'unreachable' | 'unsettled';
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;
@@ -91,7 +91,9 @@ export interface Settings {
   readonly nodes: number;
   /** `--history-memory` */
   readonly memoryBytes: number;
-  /** How long it may take until nodes have noticed that one has gone or is back, and have exchanged what they hold. */
+  /** How long it may take until nodes have noticed that one is down. */
+  readonly noticeMs: number;
+  /** How long they then need after an outage to exchange what they hold. */
   readonly meetMs: number;
   limitsOf(channel: string): ChannelLimits;
 }

@@ -44,6 +44,8 @@ export interface Violation {
   readonly time: number;
 }
 
+/** A call has its answer within this time, unless the cluster is changing. */
+const ANSWER_MS = 8_000;
 /** Deleted text has left backups, the disk, and the memory, after a calm time of this length. */
 const BACKUP_MS = 2_000;
 const DISK_MS = 12 * 60_000;
@@ -100,12 +102,14 @@ class Judge {
     const report = (rule: Rule, why: string, other?: Write): void =>
       this.#report(rule, returnedAt, `in ${write.channel}, ${describeWrite(write)} ${why}`, other);
     if (this.#timeline.isDivided(calledAt, returnedAt)) return;
-    if (outcome !== 'stored') {
-      const hasCause = this.#hasCause(channel, write);
-      if (hasCause === false) report('refusal-has-cause', 'was refused without a cause');
-      if (hasCause === undefined && this.#timeline.isSteady(calledAt, returnedAt))
-        report('available', 'failed, although enough nodes were up');
-    }
+    const hasCause = outcome === 'stored' || this.#hasCause(channel, write);
+    if (hasCause === false) report('refusal-has-cause', 'was refused without a cause');
+    const isLate = returnedAt > calledAt + ANSWER_MS;
+    if (
+      (hasCause === undefined || isLate) &&
+      this.#timeline.isSteady(calledAt, Math.min(returnedAt, calledAt + ANSWER_MS))
+    )
+      report('available', 'failed or waited, although enough nodes were up');
     if (!channel.stored.includes(write)) return;
     for (const other of channel.stored) {
       const isEarlier = channel.isBefore(other, write);

@@ -16,7 +16,7 @@ export class Timeline {
     this.#settings = settings;
     const { acks, meetMs } = settings;
     const away = outages
-      .filter(({ kind }) => kind !== 'joining')
+      .filter(({ kind }) => kind !== 'unsettled')
       .map(({ nodes, from, to }) => ({ nodes, from, to: to + meetMs }))
       .sort((a, b) => a.from - b.from);
     for (const { from } of away) {
@@ -40,9 +40,9 @@ export class Timeline {
 
   /** Nodes may have been down, but all knew it, and enough were left. */
   isSteady(from: number, to: number): boolean {
-    const { acks, nodes, meetMs } = this.#settings;
-    const current = this.#outages.filter((outage) => overlaps(outage, from - meetMs, to));
-    const isKnown = (outage: Outage) => outage.kind === 'down' && outage.from < from - meetMs && outage.to > to;
+    const { acks, nodes, noticeMs } = this.#settings;
+    const current = this.#outages.filter((outage) => overlaps(outage, from - noticeMs, to));
+    const isKnown = (outage: Outage) => outage.kind === 'down' && outage.from < from - noticeMs && outage.to > to;
     return current.every(isKnown) && nodes - current.length >= acks && !this.isDivided(from, to);
   }
 

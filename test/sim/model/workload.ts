@@ -27,6 +27,8 @@ export const USERS = ['ann', 'bob', 'cy'] as const;
 /** The greatest weight of each kind of operation. */
 const WEIGHTS = {
   publish: 8,
+  burst: 2,
+  repeat: 3,
   set: 8,
   bind: 3,
   lock: 6,
@@ -67,7 +69,7 @@ export class Workload {
       http: random.pick([0.1, 0.5, 0.9]),
       ownId: random.pick([0.1, 0.5, 1]),
       oldId: random.pick([0, 0.1, 0.4]),
-      large: random.pick([0, 0, 0.3]),
+      large: random.pick([0, 0.3, 0.6]),
     };
     this.#keys = random.pick([1, 2, 5]);
   }
@@ -93,6 +95,14 @@ export class Workload {
       case 'publish':
       case 'end':
         return [this.#write(choice, this.#caller(channel))];
+      case 'burst':
+        return Array.from({ length: 2 + random.below(8) }, () => this.#write('publish', this.#caller(channel)));
+      case 'repeat': {
+        const first = this.#earlier((write) => write.channel === channel && write.id !== undefined && !write.of);
+        if (first === undefined) return [];
+        const { kind, user, id, key } = first;
+        return [this.#write(kind, this.#caller(channel, user), { user, id, key })];
+      }
       case 'set':
       case 'remove':
         return [this.#write(choice, this.#caller(channel), { key })];
@@ -173,6 +183,6 @@ export class Workload {
   /** The newest is the most likely. */
   #earlier(fits: (write: WriteOperation) => boolean): WriteOperation | undefined {
     const fitting = this.#writes.filter(fits);
-    return fitting.at(-1 - Math.floor(this.#random.next() ** 3 * fitting.length));
+    return fitting.at(-1 - Math.floor(this.#random.next() ** this.#random.pick([1, 6]) * fitting.length));
   }
 }

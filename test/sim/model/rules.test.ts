@@ -1,0 +1,225 @@
+/** Each rule finds a small wrong history, and accepts the nearest right one. All times here are in seconds. */
+import test from 'ava';
+import { type ChannelLimits, History, NEVER, type Outage, type Read, type ReaderEvent, type Write } from './history.js';
+import { judge, RULES, type Rule } from './rules.js';
+
+const MEMORY_BYTES = 1_000_000;
+
+class Story {
+  readonly history = new History();
+  limits: ChannelLimits = { messages: 100, bytes: 100_000, ageMs: 3_600_000 };
+
+  /** Its id is its text, unless `fields` has another. */
+  write(at: number, kind: Write['kind'], text: string, fields: Partial<Write> = {}): this {
+    const times = { calledAt: at * 1_000, returnedAt: at * 1_000 + 10 };
+    const write = { kind, text, id: text, channel: 'room', user: 'ann', bytes: 10, outcome: 'stored' };
+    this.history.writes.push({ ...write, ...times, ...fields });
+    return this;
+  }
+
+  set(at: number, text: string, fields: Partial<Write> = {}): this {
+    return this.write(at, 'set', text, { key: 'key', ...fields });
+  }
+
+  read(at: number, kind: Read['kind'], ...texts: string[]): this {
+    this.history.reads.push({ kind, by: 'a', channel: 'room', calledAt: at * 1_000, returnedAt: at * 1_000, texts });
+    return this;
+  }
+
+  /** Ann reads from the beginning until the time `until`, and gets these texts and notices at second 50. */
+  reader(until: number, ...got: string[]): this {
+    const events = got.map((text): ReaderEvent => {
+      if (text === 'gap') return { at: 50_000, type: 'gap' };
+      return text === 'cleared'
+        ? { at: 50_000, type: 'deleted', id: null }
+        : { at: 50_000, type: 'message', text, id: text };
+    });
+    const times = { calledAt: 0, subscribedAt: 0, endedAt: until * 1_000 };
+    this.history.readings.push({ user: 'ann', channel: 'room', ...times, events });
+    return this;
+  }
+
+  away(from: number, to: number, nodes: string, kind: Outage['kind'] = 'unreachable'): this {
+    this.history.outages.push({ kind, nodes: [...nodes], from: from * 1_000, to: to * 1_000 });
+    return this;
+  }
+
+  keeps(limits: Partial<ChannelLimits>): this {
+    this.limits = { ...this.limits, ...limits };
+    return this;
+  }
+
+  holds(at: number, bytes: number): this {
+    this.history.memory.push({ node: 'a', at: at * 1_000, bytes });
+    return this;
+  }
+
+  get broken(): Rule[] {
+    const cluster = { acks: 2, nodes: 3, memoryBytes: MEMORY_BYTES, noticeMs: 4_000, meetMs: 2_000 };
+    return [...new Set(judge(this.history, { ...cluster, limitsOf: () => this.limits }).map(({ rule }) => rule))];
+  }
+}
+
+const story = () => new Story();
+const one = () => story().write(1, 'publish', 'x');
+const two = () => one().write(2, 'publish', 'y');
+const deleted = () => one().write(2, 'delete', 'd', { target: 'x' });
+const cleared = () => one().write(2, 'clear', 'c');
+const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
+const bound = () => story().set(1, 'x', { isBound: true });
+const raced = () => story().set(1, 'x', { ifAbsent: true }).set(1, 'y', { ifAbsent: true });
+const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
+
+/** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
+const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
+  [
+    'a message is missing, unless retention may have removed it or it has no answer',
+    'nothing-lost',
+    two().read(3, 'history', 'y'),
+    two().keeps({ messages: 1 }).read(3, 'history', 'y'),
+    two().read(4_000, 'history'),
+    story().write(1, 'publish', 'x', { outcome: 'unknown' }).away(1, 1, 'a').read(3, 'history'),
+  ],
+  [
+    'a value with an id that a clearing has freed is missing after a split',
+    'nothing-lost',
+    cleared().set(4, 'y', { id: 'x' }).away(3, 5, 'ab').read(9, 'state'),
+    one().set(4, 'y', { id: 'x' }).read(9, 'state'),
+  ],
+  [
+    'a permanent value goes with the bound one that it replaced',
+    'nothing-lost',
+    bound().set(2, 'y').read(20, 'state'),
+    bound().set(2, 'y').write(3, 'remove', 'r', { key: 'key', outcome: 'unknown' }).away(3, 3, 'a').read(20, 'state'),
+  ],
+  [
+    'a refused value appears, unless its caller had also sent it to the other side of a split',
+    'refused-is-not-stored',
+    story().set(1, 'x').set(2, 'y', { outcome: 'exists' }).read(9, 'history', 'x', 'y'),
+    story().set(1, 'x').set(2, 'y', { outcome: 'exists', wasRepeated: true }).away(1, 3, 'ab').read(9, 'state', 'y'),
+  ],
+  [
+    'an id of one user is stored twice without a clearing',
+    'stored-once',
+    repeated().read(4, 'history', 'x', 'y'),
+    repeated().read(4, 'history', 'x'),
+    repeated('bob').read(4, 'history', 'x', 'y'),
+    repeated().write(2, 'clear', 'c').read(4, 'history', 'y'),
+  ],
+  [
+    'a later message is listed first',
+    'in-order',
+    two().read(3, 'history', 'y', 'x'),
+    one().write(1, 'publish', 'y').read(3, 'history', 'y', 'x'),
+  ],
+  [
+    'deleted text is listed, unless `acks` nodes are away',
+    'gone-is-gone',
+    deleted().away(1.5, 4, 'a').read(3, 'history', 'x'),
+    deleted().away(1.5, 4, 'ab').read(3, 'history', 'x'),
+    deleted().read(2, 'history', 'x'),
+  ],
+  [
+    'cleared text is listed once all nodes have met',
+    'gone-is-gone',
+    cleared().away(1.5, 4, 'a').away(2, 5, 'b').read(8, 'history', 'x'),
+    cleared().away(1.5, 4, 'a').away(2, 5, 'b').read(6, 'history', 'x'),
+  ],
+  [
+    'the text before an edit is listed',
+    'gone-is-gone',
+    one().write(2, 'edit', 'y', { target: 'x' }).read(3, 'history', 'x'),
+    one().write(2, 'edit', 'y', { target: 'x' }).read(3, 'history', 'y'),
+  ],
+  ['a backup has deleted text', 'gone-from-files', deleted().read(5, 'backup', 'x'), one().read(5, 'backup', 'x')],
+  ['cleared text stays on disk', 'gone-from-files', cleared().read(800, 'disk', 'x'), cleared().read(500, 'disk', 'x')],
+  [
+    'an older value wins, unless its write may have come late',
+    'newest-value',
+    story().set(1, 'x').set(2, 'y').read(3, 'state', 'x'),
+    story().set(1, 'x', { outcome: 'unknown' }).away(1, 1, 'a').set(2, 'y').read(3, 'state', 'x'),
+  ],
+  [
+    'two nodes keep different values of concurrent writes',
+    'one-state',
+    story().set(1, 'x').set(1, 'y').read(20, 'state', 'x').read(21, 'state', 'y'),
+    story().set(1, 'x').set(1, 'y').read(20, 'state', 'y').read(21, 'state', 'y'),
+  ],
+  [
+    'two callers win a key, unless it was removed between or both sides of a split can acknowledge',
+    'one-winner',
+    raced().away(0, 5, 'a'),
+    raced().away(0, 5, 'ab'),
+    raced().write(1, 'remove', 'r', { key: 'key' }),
+  ],
+  [
+    'an ended channel takes a message',
+    'ended-is-ended',
+    story().write(1, 'end', 'e').write(3, 'publish', 'x'),
+    story().write(1, 'end', 'e').write(2, 'clear', 'c').write(3, 'publish', 'x'),
+  ],
+  [
+    'a bound key does not return after a stall',
+    'bound-key-stays',
+    bound().reader(NEVER, 'x').away(2, 12, 'a').read(30, 'state'),
+    bound().reader(NEVER, 'x').away(2, 12, 'a').read(13, 'state'),
+  ],
+  [
+    'a bound key outlives its holder',
+    'bound-key-goes',
+    bound().reader(5, 'x').read(20, 'state', 'x'),
+    bound().reader(5, 'x').read(7, 'state', 'x'),
+  ],
+  [
+    'a key outlives its age',
+    'key-expires',
+    story().keeps({ keyAgeMs: 5_000 }).set(1, 'x').read(20, 'state', 'x'),
+    story().keeps({ keyAgeMs: 5_000 }).set(1, 'x').read(20, 'state'),
+  ],
+  ['a reader gets a message twice', 'delivered-once', one().reader(NEVER, 'x', 'x'), one().reader(NEVER, 'x')],
+  [
+    "a reader misses the message of a user with another's id, without a gap",
+    'no-silent-hole',
+    repeated('bob').reader(NEVER, 'x'),
+    repeated('bob').reader(NEVER, 'x', 'gap'),
+    repeated().reader(NEVER, 'x'),
+  ],
+  ['a reader that has left had skipped a message', 'no-silent-hole', two().reader(60, 'y'), two().reader(60, 'x')],
+  [
+    'a reader is not told of a clearing',
+    'deletion-reaches-readers',
+    cleared().reader(NEVER, 'x'),
+    cleared().reader(NEVER, 'x', 'cleared'),
+  ],
+  [
+    'a removed key is said to exist',
+    'refusal-has-cause',
+    story().set(1, 'x').write(2, 'remove', 'r', { key: 'key' }).set(3, 'y', { outcome: 'exists' }),
+    story().set(1, 'x').set(3, 'y', { outcome: 'exists' }),
+  ],
+  [
+    'keys are full long after all were cleared',
+    'refusal-has-cause',
+    large().set(2_000, 'y', { bytes: 300_000, outcome: 'keys-full' }),
+    large().set(200, 'y', { bytes: 300_000, outcome: 'keys-full' }),
+  ],
+  [
+    'a publish fails while one node is known to be down',
+    'available',
+    story().away(0, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'order' }),
+    story().away(9, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'unknown' }),
+  ],
+  ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
+  ['cleared keys keep their memory', 'memory-returns', large().holds(2_000, 300_000), large().holds(200, 300_000)],
+];
+
+for (const [what, rule, wrong, ...right] of CASES) {
+  test(`${rule} is broken if ${what}`, (t) => {
+    t.deepEqual(wrong.broken, [rule]);
+    for (const [i, history] of right.entries()) t.deepEqual(history.broken, [], `right history ${i + 1}`);
+  });
+}
+
+test('every rule has a case', (t) => {
+  t.deepEqual(new Set(CASES.map(([, rule]) => rule)), new Set(RULES));
+});
