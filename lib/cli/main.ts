@@ -17,6 +17,15 @@ import type { CommonOptions } from './request.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
+/** What people type for things that have another command, or none. */
+const OTHER_WAYS = new Map([
+  ['history', 'did you mean subscribe CHANNEL --after start?'],
+  ['presence', 'ask a node with GET /v1/presence/CHANNEL'],
+  ['pub', 'did you mean publish?'],
+  ['sub', 'did you mean subscribe?'],
+  ['stop', 'did you mean drain?'],
+]);
+
 const program = new Command('halod')
   .description('Real-time messages to browsers, from nodes that find each other by gossip.')
   .version(version, '-V, --version', 'print the version')
@@ -314,15 +323,12 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
     command.option(`--${spec.name}-file <FILE>`, 'the same from a file, with one secret per line');
 }
 
-function defaultNote(spec: OptionSpec): string {
-  if (spec.default === '' || typeof spec.default === 'object') return '';
-  const shown =
-    spec.kind.type === 'bytes'
-      ? formatBytes(spec.default as number)
-      : spec.kind.type === 'duration'
-        ? formatDuration(spec.default as number)
-        : String(spec.default);
-  return ` (${shown})`;
+/** The default, and the bounds of a number. */
+function defaultNote({ kind, default: value }: OptionSpec): string {
+  const format = kind.type === 'bytes' ? formatBytes : kind.type === 'duration' ? formatDuration : String;
+  const shown = value === '' || typeof value === 'object' ? '' : ` (${format(value as number)})`;
+  const bounds = 'min' in kind ? [kind.min, kind.max] : 'minMs' in kind ? [kind.minMs, kind.maxMs] : undefined;
+  return bounds === undefined ? shown : `${shown} [${bounds.map((bound) => format(bound)).join(' to ')}]`;
 }
 
 /** The options that were given on the command line, by name. */
@@ -337,15 +343,35 @@ function givenFlags(command: Command): Map<string, unknown> {
   return flags;
 }
 
-/** A misspelt command such as `halod strat` arrives here as an extra argument of the default command. */
+/** `start` takes no arguments. */
 function rejectUnknownCommand(command: Command): void {
   const [word] = command.args;
   if (word !== undefined) throw unknownCommand(word);
 }
 
+/** Without this, the default command would complain about the options of the command that was meant. */
+function checkCommandFirst(args: readonly string[]): void {
+  const options = program.commands.flatMap((command) => command.options);
+  for (let i = 0; i < args.length; i++) {
+    const word = args[i]!;
+    if (i === 0 && commandNames().includes(word)) return;
+    if (!word.startsWith('-')) throw unknownCommand(word);
+    const option = options.find(({ long }) => long === word.split('=')[0]);
+    if (option === undefined) return;
+    if (option.required && !word.includes('=')) i++;
+  }
+}
+
+function commandNames(): string[] {
+  return program.commands.map((command) => command.name());
+}
+
 function unknownCommand(word: string): UsageError {
-  const names = program.commands.map((command) => command.name());
-  return new UsageError(`unknown command ${word}${suggestion(word, names)}`);
+  const names = commandNames();
+  if (names.includes(word)) return new UsageError(`the command comes before its options: halod ${word} …`);
+  const other = OTHER_WAYS.get(word);
+  const hint = other === undefined ? suggestion(word, names) : `; ${other}`;
+  return new UsageError(`unknown command ${word}${hint || `; the commands are ${names.join(', ')}`}`);
 }
 
 function collect(value: string, previous: string[] | undefined): string[] {
@@ -379,6 +405,7 @@ function parseCount(text: string): number {
 process.stdout.on('error', () => {});
 
 try {
+  checkCommandFirst(process.argv.slice(2));
   await program.parseAsync();
 } catch (error) {
   const json = process.argv.includes('--json');

@@ -89,7 +89,7 @@ export const LIMIT_OPTIONS = [
     kind: integer(1, LIMITS.clientChannelsMax),
     default: LIMITS.channelsPerSession,
     group: 'limits',
-    help: `channels that one connection may read besides its user's own, at most ${LIMITS.clientChannelsMax}; raise clientChannels of connect() too`,
+    help: `channels that one connection may read besides its user's own, up to ${LIMITS.clientChannelsMax}; raise clientChannels of connect() too`,
   }),
   option('clientMemory', {
     name: 'client-memory',

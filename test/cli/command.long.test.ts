@@ -95,6 +95,28 @@ test('an invalid value is reported with the name of its option, with exit code 2
   }
 });
 
+test('an unknown command is named, and not the options that belong to the one that was meant', async (t) => {
+  for (const [line, message] of [
+    ['stauts --node URL', /unknown command stauts; did you mean status\?/],
+    ['--node URL stauts', /did you mean status\?/],
+    ['--node URL status', /the command comes before its options/],
+    ['history room --node URL', /did you mean subscribe/],
+    ['everything --node URL', /the commands are start, /],
+    ['--prot 1', /unknown option '--prot'/],
+  ] as const) {
+    const { code, stderr } = await run(line.split(' '));
+    t.is(code, 2);
+    t.regex(stderr, message);
+  }
+});
+
+test('the help of an option has its default and its bounds', async (t) => {
+  t.regex(
+    (await run(['start', '--help'])).stdout.replace(/\s+/g, ' '),
+    /--client-channels [^[]* \(128\) \[1 to 1000\]/,
+  );
+});
+
 test('help for an unknown command suggests a similar one, with exit code 2', async (t) => {
   const { code, stderr } = await run(['help', 'strat']);
   t.is(code, 2);
