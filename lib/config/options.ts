@@ -427,7 +427,7 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     kind: { type: 'list', itemsMax: 64 },
     default: [],
     group: 'operation',
-    help: 'clients may open a byte stream to this address, such as a message broker, at /v1/socket/NAME; repeatable',
+    help: 'clients may open a byte stream to this address, such as a message broker, at /v1/socket/NAME; over TLS: NAME=tls://HOST:PORT, with ?ca=FILE for a private authority; repeatable',
   }),
   option('assets', {
     name: 'assets',

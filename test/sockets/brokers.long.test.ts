@@ -78,6 +78,17 @@ testWithMosquitto('mqtt publishes through one node, and reads through another', 
   t.deepEqual(reader!.got, TEXTS);
 });
 
+testWithMosquitto('mqtt publishes a message of 3 MB, and the next one after it', async (t) => {
+  const url = `${(await startNodes(t))[0]!.url.replace('http', 'ws')}/v1/socket/mqtt`;
+  const { client, got } = await subscribeByMqtt(t, 'large', url);
+  for (const size of [3_000_000, 10]) client.publish('large', 'x'.repeat(size), { qos: 1 });
+  await until(() => got.length >= 2);
+  t.deepEqual(
+    got.map(({ length }) => length),
+    [3_000_000, 10],
+  );
+});
+
 for (const transport of ['websocket', 'poll'] as const) {
   async function startBehindBalancer(t: ExecutionContext) {
     const balancer = await startBalancer(t, await startNodes(t));

@@ -194,3 +194,23 @@ test.serial(
     t.is(client.bytes, FLOOD_BYTES);
   },
 );
+
+test('plain: a message may have any length, in one frame or in fragments, and is not kept in memory', async (t) => {
+  const node = await startNode(t, { sockets: (await startEcho(t)).sockets });
+  const client = await openPlain(t, node.url).opened();
+  const ws = client.socket as unknown as WebSocket;
+  const [bytes, text] = [numbered(8 * MiB), '€'.repeat(MiB)];
+  ws.send(bytes);
+  ws.send(text);
+  ws.send(bytes.subarray(0, 2 * MiB + 1), { fin: false });
+  ws.ping();
+  // the service has these bytes before the message has ended
+  await until(() => client.bytes === 13 * MiB + 1 || client.isClosed);
+  ws.send('end', { fin: true });
+  await until(() => client.bytes === 13 * MiB + 4 || client.isClosed);
+  t.true(
+    client.received.equals(
+      Buffer.concat([bytes, Buffer.from(text), bytes.subarray(0, 2 * MiB + 1), Buffer.from('end')]),
+    ),
+  );
+});

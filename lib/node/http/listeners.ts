@@ -72,7 +72,11 @@ export class Listeners {
     if (this.#options.sockets.length > 0) {
       const { SocketGateway } = await import('../sockets/gateway.js');
       const tls = (): ConnectionOptions => this.certificate.clientOptions;
-      this.#sockets = new SocketGateway(context, { createServer: createWebSocketServer, tls, warn: this.#warn });
+      this.#sockets = await SocketGateway.create(context, {
+        createServer: createWebSocketServer,
+        tls,
+        warn: this.#warn,
+      });
     }
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);
     await this.#admin?.endpoint.prepare(context, links, 'all');

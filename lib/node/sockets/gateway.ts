@@ -4,11 +4,10 @@
  */
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { connect, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
 import type { ServerOptions, WebSocketServer } from 'ws';
-import { readSockets, type ServiceAddress } from '../../config/sockets.js';
 import { isLive, type Member } from '../../core/membership/types.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
@@ -29,14 +28,14 @@ import type { NodeContext } from '../node-context.js';
 import { ClientSocket } from '../transports/client-socket.js';
 import { exchange, type FindTunnel, PACKET_BYTES_MAX, readPacketBody, WebSocketCarrier } from './carriers.js';
 import { FORWARDED, Forwarder } from './forwarder.js';
+import { splitFrames } from './frame-splitter.js';
 import { PlainTunnel } from './plain-tunnel.js';
 import { ResumableTunnel } from './resumable-tunnel.js';
 import { SocketRights } from './rights.js';
+import { dial, loadServices, type Service, watchForTls } from './service.js';
 import { closeFor, LINGER_MS, NODE_LEAVES, type Tunnel, type TunnelParts } from './tunnel.js';
 
 const CONNECT_TIMEOUT_MS = 5_000;
-/** After this silence the system probes the service, whose machine may have vanished. */
-const KEEP_ALIVE_MS = 30_000;
 
 export interface GatewayPorts {
   /** Creates a server with the limits and the error answers of the node's other WebSockets. */
@@ -58,7 +57,7 @@ class ServiceUnreachable extends HalodError {}
 export class SocketGateway {
   readonly #context: NodeContext;
   readonly #ports: GatewayPorts;
-  readonly #services: ReadonlyMap<string, ServiceAddress>;
+  readonly #services: ReadonlyMap<string, Service>;
   readonly #forwarder: Forwarder;
   readonly #plainServer: WebSocketServer;
   readonly #packetServer: WebSocketServer;
@@ -68,10 +67,15 @@ export class SocketGateway {
   #serviceConnections = 0;
   #isStopped = false;
 
-  constructor(context: NodeContext, ports: GatewayPorts) {
+  /** @throws OptionError if a file that the option `sockets` names cannot be used */
+  static async create(context: NodeContext, ports: GatewayPorts): Promise<SocketGateway> {
+    return new SocketGateway(context, ports, await loadServices(context.options.sockets));
+  }
+
+  private constructor(context: NodeContext, ports: GatewayPorts, services: ReadonlyMap<string, Service>) {
     this.#context = context;
     this.#ports = ports;
-    this.#services = readSockets(context.options.sockets);
+    this.#services = services;
     this.#forwarder = new Forwarder(context, ports.tls);
     const options = { WebSocket: ClientSocket, autoPong: false };
     // ws accepts the first subprotocol that the client offers; what it means is between the client and the service
@@ -85,7 +89,7 @@ export class SocketGateway {
     const { request, name, query } = call;
     if (request.headers['sec-websocket-protocol'] !== SOCKET_SUBPROTOCOL) {
       const parts = await this.#open(call, credentialsFrom(request, query));
-      const ws = upgrade(this.#plainServer, request, socket, head);
+      const ws = upgrade(this.#plainServer, request, socket, splitFrames(socket, head));
       if (ws !== null) return void new PlainTunnel(parts, ws);
       parts.service.destroy();
       return parts.allowance.release();
@@ -189,21 +193,25 @@ export class SocketGateway {
     }
   }
 
-  async #connect(name: string, { host, port }: ServiceAddress): Promise<Socket> {
+  async #connect(name: string, address: Service): Promise<Socket> {
+    const { host, port, isTls } = address;
     const { stats } = this.#context;
     if (stats.sockets + this.#serviceConnections >= this.#descriptorsMax) throw connectionLimitError();
-    const service = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS });
+    const { socket: service, ready } = dial(address);
     this.#serviceConnections++;
     service.once('close', () => this.#serviceConnections--);
     const timer = setTimeout(() => service.destroy(new Error('it does not answer')), CONNECT_TIMEOUT_MS);
     try {
-      await once(service, 'connect');
+      await once(service, ready);
+      const hint = `--socket ${name}: the service broke off at the first bytes; if it expects TLS, write tls://${host}:${port}`;
+      if (!isTls) watchForTls(service, () => this.#ports.warn(hint));
       return service;
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
       stats.tunnelFailures++;
       // only the operator may learn the address
-      this.#ports.warn(`--socket ${name}: cannot connect to ${host} port ${port}: ${code ?? message}`);
+      this.#ports.warn(
+        `--socket ${name}: cannot connect to ${host} port ${port}: ${describe(error as NodeJS.ErrnoException)}`,
+      );
       throw new ServiceUnreachable('unavailable', `the service behind the socket ${name} cannot be reached`);
     } finally {
       clearTimeout(timer);
@@ -211,7 +219,7 @@ export class SocketGateway {
   }
 
   /** @throws HalodError `not-found` */
-  #addressOf(name: string): ServiceAddress {
+  #addressOf(name: string): Service {
     const address = this.#services.get(name);
     if (address === undefined) throw noSuchSocket(name);
     return address;
@@ -222,6 +230,12 @@ export class SocketGateway {
     const { state } = this.#context.core;
     if (state !== 'serving' || this.#isStopped) throw plainError(state === 'starting' ? 'starting' : 'draining');
   }
+}
+
+function describe({ code = '', message, syscall }: NodeJS.ErrnoException): string {
+  if (/SELF_SIGNED|UNABLE_TO_(?:GET|VERIFY)/.test(code)) return `${message}; name its authority with ?ca=FILE`;
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER') return 'it does not speak TLS';
+  return syscall === undefined ? message || code : code;
 }
 
 /** Null if the client has gone, or if its handshake was invalid and has been refused. */

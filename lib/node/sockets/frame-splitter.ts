@@ -1,0 +1,98 @@
+/**
+ * Rewrites the frames of a plain socket's client (RFC 6455, 5.2) before ws reads them, so that a message of any length becomes many
+ * short ones. ws passes on only whole messages, which it would have to keep in memory, but the service wants a stream of bytes.
+ */
+import type { Duplex } from 'node:stream';
+
+/** A multiple of 4, so that each piece begins with the first byte of the mask. */
+const PIECE_BYTES = 32_768;
+/** A whole message up to this size stays as it is. */
+const WHOLE_BYTES_MAX = 2 * PIECE_BYTES;
+const [FINAL, RESERVED, OPCODE, MASKED, LENGTH] = [0x80, 0x70, 0x0f, 0x80, 0x7f];
+const [CONTINUATION, BINARY] = [0, 2];
+const [LENGTH_16, LENGTH_64] = [126, 127];
+const MASK_BYTES = 4;
+const NO_BYTES = Buffer.alloc(0);
+
+/** From now on, readers of the socket get split frames. Returns `head`, which came before them, in the same form. */
+export function splitFrames(socket: Duplex, head: Buffer): Buffer {
+  const splitter = new FrameSplitter();
+  const early: Buffer = socket.readableLength > 0 ? socket.read(socket.readableLength) : NO_BYTES;
+  const push = socket.push.bind(socket);
+  socket.push = (chunk: Buffer | null) => push(chunk && splitter.split(chunk));
+  return splitter.split(Buffer.concat([head, early]));
+}
+
+export class FrameSplitter {
+  /** The start of a header whose rest has not arrived. */
+  #partial: Buffer = NO_BYTES;
+  /** Bytes to pass on before the next header, and those of the client's frame that follow them. */
+  #passing = 0;
+  #rest = 0;
+  #mask: Buffer = NO_BYTES;
+  #isInMessage = false;
+
+  split(chunk: Buffer): Buffer {
+    const bytes = this.#partial.length === 0 ? chunk : Buffer.concat([this.#partial, chunk]);
+    const parts: Buffer[] = [];
+    let [from, at] = [0, 0];
+    const replace = (length: number, header: Buffer): void => {
+      parts.push(bytes.subarray(from, at), header);
+      at += length;
+      from = at;
+    };
+    while (at < bytes.length) {
+      if (this.#passing > 0) {
+        const count = Math.min(this.#passing, bytes.length - at);
+        this.#passing -= count;
+        at += count;
+      } else if (this.#rest > 0) replace(0, this.#nextHeader());
+      else {
+        const length = headerLength(bytes[at + 1] ?? 0);
+        if (at + length > bytes.length) break;
+        const header = this.#onHeader(bytes.subarray(at, at + length));
+        if (header === null) at += length;
+        else replace(length, header);
+      }
+    }
+    this.#partial = at === bytes.length ? NO_BYTES : Buffer.from(bytes.subarray(at));
+    const last = bytes.subarray(from, at);
+    return parts.length === 0 ? last : Buffer.concat([...parts, last]);
+  }
+
+  /** Returns the header that takes its place, or null if it stays. One that is not valid stays, so that ws refuses it. */
+  #onHeader(header: Buffer): Buffer | null {
+    const [first, second] = [header[0]!, header[1]!];
+    const [opcode, isFinal, length] = [first & OPCODE, (first & FINAL) !== 0, payloadLength(header)];
+    const isData = opcode <= BINARY && (first & RESERVED) === 0 && (second & MASKED) !== 0;
+    this.#passing = length;
+    if (!isData || !Number.isSafeInteger(length)) return null;
+    // ws never sees an unfinished message, so it refuses a continuation, which is right for both mistakes
+    if ((opcode === CONTINUATION) !== this.#isInMessage) return Buffer.concat([Buffer.of(FINAL), header.subarray(1)]);
+    if (isFinal && !this.#isInMessage && length <= WHOLE_BYTES_MAX) return null;
+    this.#isInMessage = !isFinal;
+    this.#mask = Buffer.from(header.subarray(-MASK_BYTES));
+    this.#rest = length;
+    return this.#nextHeader();
+  }
+
+  /** Pieces are binary, because one may end within a character. */
+  #nextHeader(): Buffer {
+    const length = Math.min(this.#rest, PIECE_BYTES);
+    this.#passing = length;
+    this.#rest -= length;
+    const size = length < LENGTH_16 ? [MASKED | length] : [MASKED | LENGTH_16, length >> 8, length & 0xff];
+    return Buffer.of(FINAL | BINARY, ...size, ...this.#mask);
+  }
+}
+
+function headerLength(second: number): number {
+  const length = second & LENGTH;
+  return 2 + (length === LENGTH_64 ? 8 : length === LENGTH_16 ? 2 : 0) + (second & MASKED ? MASK_BYTES : 0);
+}
+
+function payloadLength(header: Buffer): number {
+  const length = header[1]! & LENGTH;
+  if (length === LENGTH_64) return Number(header.readBigUInt64BE(2));
+  return length === LENGTH_16 ? header.readUInt16BE(2) : length;
+}

@@ -1,0 +1,60 @@
+/** Connects to the service behind a socket, over TCP or TLS. */
+import { X509Certificate } from 'node:crypto';
+import { connect, isIP, type Socket } from 'node:net';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
+import { OptionError } from '../../config/options.js';
+import { readSockets, type ServiceAddress } from '../../config/sockets.js';
+import { readTextFile } from '../../config/text.js';
+
+/** After this silence the system probes the service, whose machine may have vanished. */
+const KEEP_ALIVE_MS = 30_000;
+const TLS_ALERT_BYTES = 7;
+
+export interface Service extends ServiceAddress {
+  /** Present if the service is reached over TLS. */
+  readonly secureContext?: SecureContext;
+}
+
+/** Reads the option `sockets`, and the files that it names. @throws OptionError */
+export async function loadServices(items: readonly string[]): Promise<ReadonlyMap<string, Service>> {
+  const services = new Map<string, Service>();
+  for (const [name, address] of readSockets(items)) {
+    const trusted = address.caFile === undefined ? {} : { ca: await readAuthority(name, address.caFile) };
+    services.set(name, address.isTls ? { ...address, secureContext: createSecureContext(trusted) } : address);
+  }
+  return services;
+}
+
+async function readAuthority(name: string, file: string): Promise<string> {
+  const refuse = (why: string): never => {
+    throw new OptionError('sockets', `socket: the authority (ca) of ${name} cannot be used: ${why}`);
+  };
+  const pem = await readTextFile(file).catch((error: Error) => refuse(error.message));
+  try {
+    // TLS would ignore a file without a certificate, and then trust no one
+    new X509Certificate(pem);
+  } catch {
+    refuse(`${file} has no certificate in PEM`);
+  }
+  return pem;
+}
+
+/** The socket can be used after the event `ready`, which over TLS means that the certificate is valid for the host. */
+export function dial({ host, port, secureContext }: Service): { readonly socket: Socket; readonly ready: string } {
+  // unlike `https`, `tls` sends the name only if it is given, and an address is not allowed there
+  const socket =
+    secureContext === undefined
+      ? connect({ host, port })
+      : connectTls({ host, port, secureContext, ...(isIP(host) === 0 && { servername: host }) });
+  socket.once('connect', () => socket.setNoDelay().setKeepAlive(true, KEEP_ALIVE_MS));
+  return { socket, ready: secureContext === undefined ? 'connect' : 'secureConnect' };
+}
+
+/** A port for TLS answers other bytes with an alert, or ends the connection without a word. */
+export function watchForTls(socket: Socket, onSuspicion: () => void): void {
+  const onEnd = (): void => {
+    const { bytesRead, bytesWritten, writableEnded } = socket;
+    if (!writableEnded && bytesWritten > 0 && (bytesRead === 0 || bytesRead === TLS_ALERT_BYTES)) onSuspicion();
+  };
+  socket.once('end', onEnd).once('error', onEnd);
+}
