@@ -25,7 +25,7 @@ export interface ClientOptions {
   readonly after?: 'now' | 'start' | (string & {}) | undefined;
   /** Which transports to try, in this order. Default: websocket, sse, poll. */
   readonly transports?: readonly TransportName[] | undefined;
-  /** How many channels the client may read. Default 128. For more, raise `--client-channels` on the nodes too. */
+  /** How many channels the client may read besides its user's own. Default 128. For more, raise `--client-channels` on the nodes too. */
   readonly clientChannels?: number | undefined;
   /** The result of `exportState` in an earlier process. */
   readonly state?: ExportedState | undefined;

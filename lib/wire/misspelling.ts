@@ -35,15 +35,16 @@ function shortened(name: string, count: number): string[] {
   return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
 }
 
-const warned = new Set<string>();
-const WARNINGS_MAX = 100;
+/** Each unknown option is looked at once, and no more than `SEEN_MAX` of them. */
+const seen = new Set<string>();
+const SEEN_MAX = 1_000;
 
 /** For the options of a call in the application's own process. Each misspelling is logged once. */
 export function warnOfMisspellings(names: readonly string[], known: readonly string[]): void {
   for (const name of names) {
-    const meant = known.includes(name) ? undefined : meantName(name, known);
-    if (meant === undefined || warned.has(name) || warned.size >= WARNINGS_MAX) continue;
-    warned.add(name);
-    console.warn('halod: %s', `the option ${name} is ignored; did you mean ${meant}?`);
+    if (known.includes(name) || seen.has(name + known) || seen.size >= SEEN_MAX) continue;
+    seen.add(name + known);
+    const meant = meantName(name, known);
+    if (meant !== undefined) console.warn('halod: %s', `the option ${name} is ignored; did you mean ${meant}?`);
   }
 }

@@ -8,7 +8,7 @@ const CHANNELS = Array.from({ length: 300 }, (_, i) => `room:${i}`);
 for (const transport of ['websocket', 'sse', 'poll'] as const) {
   test(`over ${transport}, a client reads as many channels as it and its node allow`, async (t) => {
     const node = await startNode(t, { clientChannels: CHANNELS.length });
-    const client = connect(node.url, { clientChannels: CHANNELS.length, transports: [transport] });
+    const client = connect(node.url, { user: 'ann', clientChannels: CHANNELS.length, transports: [transport] });
     t.teardown(() => client.close());
     const got = new Set<unknown>();
     for (const channel of CHANNELS)

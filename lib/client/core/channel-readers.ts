@@ -59,8 +59,9 @@ export class ChannelReaders {
       if (members !== null) this.#subscribeOnAll(existing);
       return;
     }
-    if (this.#readers.size >= this.#channelsMax) {
-      throw new HalodError('too-many', `a client reads at most ${this.#channelsMax} channels`);
+    // as on the nodes, the user's own channel does not count
+    if (!existing && this.#readers.size - (this.own ? 1 : 0) >= this.#channelsMax) {
+      throw new HalodError('too-many', `a client reads at most ${this.#channelsMax} channels (clientChannels)`);
     }
     const reader = this.#newReader(channel, after);
     reader.isOwn = existing !== undefined;
@@ -153,7 +154,7 @@ export class ChannelReaders {
   onTokenFailed(now: number): void {
     for (const reader of [...this.#readers.values()]) {
       if (!reader.awaitsToken) continue;
-      const error = new HalodError('forbidden', 'this client may not use this channel').toBody();
+      const error = new HalodError('forbidden', `this client may not read ${reader.channel}`).toBody();
       this.#endSubscription(reader.channel, error, now);
     }
   }

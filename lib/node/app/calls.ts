@@ -10,6 +10,7 @@ import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/cl
 import { checkMessageCount, wireMessageOf } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
 import type { History, HistoryOptions, Presence, StartOptions } from '../../wire/queries.js';
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
@@ -131,6 +132,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     channel: string,
     { limit = LIMITS.historyMessagesDefault, ...afterOrBefore }: HistoryOptions = {},
   ): Promise<History<D>> {
+    warnOfMisspellings(Object.keys(afterOrBefore), ['after', 'before', 'limit']);
     checkChannel(channel);
     if (!Number.isInteger(limit) || limit < 1)
       throw new HalodError('bad-request', 'limit must be a whole number from 1');
@@ -174,7 +176,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * Gets each message once and in order, whichever node it was published at. `D` is the type of the data.
    * @throws HalodError `bad-channel`, `bad-position`
    */
-  subscribe<D = unknown>(channel: string, { last, after = 'now' }: StartOptions = {}): AppSubscription<D> {
+  subscribe<D = unknown>(channel: string, options: StartOptions = {}): AppSubscription<D> {
+    warnOfMisspellings(Object.keys(options), ['after', 'last']);
+    const { last, after = 'now' } = options;
     checkChannel(channel);
     const start = last === undefined ? after : startWithLast(last);
     checkPlaces(start);

@@ -7,6 +7,7 @@ import { type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
 import { kindOf } from '../../wire/message-kind.js';
+import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser, PUBLISHER_NAME } from '../../wire/names.js';
 import { encodeData } from '../../wire/payload.js';
 import { ceilingMs } from '../../wire/retry.js';
@@ -41,6 +42,7 @@ export function draftOf(channel: string, data: unknown, options: AppPublishOptio
   const { id, as = '', toNode } = options;
   checkChannel(channel);
   checkKeyOptions(options, OPTION_NAMES);
+  warnOfMisspellings(Object.keys(options), OPTION_NAMES);
   if (id !== undefined) checkId(id);
   const user = checkUser(as);
   const kind = kindOf(options);
