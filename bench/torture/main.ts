@@ -12,6 +12,7 @@ import type { TortureOutcome, TortureScenario } from './scenario.js';
 import { crowd } from './scenarios/crowd.js';
 import { faults } from './scenarios/faults.js';
 import { growth } from './scenarios/growth.js';
+import { judge } from './scenarios/judge.js';
 import { kill } from './scenarios/kill.js';
 import { rolling, upgrade } from './scenarios/rolling.js';
 import { kubernetes, service } from './scenarios/service.js';
@@ -19,6 +20,7 @@ import { splitFive, splitThree } from './scenarios/split.js';
 
 const SCENARIOS: Readonly<Record<string, TortureScenario>> = {
   faults,
+  judge,
   kill,
   crowd,
   'split-5': splitFive,
@@ -44,7 +46,7 @@ interface Options {
 
 const command = benchmark('torture', 'Runs real nodes and clients under faults, and checks what the clients record.')
   .option('--scenario <NAMES>', `some of ${NAMES.join(', ')}`, oneOrMore(NAMES), ['faults'])
-  .option('--minutes <N>', 'faults: how long they go on', wholeNumber(1), 1)
+  .option('--minutes <N>', 'faults, judge: how long the faults go on', wholeNumber(1), 1)
   .option('--times <N>', 'kill: number of kills; rolling: number of restarts of each node', wholeNumber(1))
   .option('--users <N>', 'number of clients that read', wholeNumber(10))
   .option('--seed <N>', 'for the random choice of faults and clients', wholeNumber(1), Date.now() % 1_000_000)

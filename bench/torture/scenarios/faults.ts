@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Message } from '../../../lib/client/index.js';
 import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Payload } from '../clients/log.js';
-import { TortureKeys } from '../harness/keys.js';
+import { JUDGED_OPTIONS, JudgedUsers } from '../harness/judged-users.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 import { TortureVisitors } from '../harness/visitors.js';
 import { settleAndCheck, type TortureScenario } from '../scenario.js';
@@ -25,7 +25,12 @@ const HISTORY_MESSAGES = 1_000;
 
 export const faults: TortureScenario = {
   title: 'random faults on 5 nodes with a short history on disk, one every 10 s on average',
-  testbed: { nodes: 5, onDisk: true, sendsEvents: true, options: ['--history', String(HISTORY_MESSAGES)] },
+  testbed: {
+    nodes: 5,
+    onDisk: true,
+    sendsEvents: true,
+    options: ['--history', String(HISTORY_MESSAGES), ...JUDGED_OPTIONS],
+  },
   users: 200,
   async run(testbed, { users, seed, say, minutes }) {
     const random = new SeededRandom(seed);
@@ -38,16 +43,16 @@ export const faults: TortureScenario = {
     if (!testbed.network.canCut) say('without partitions, which need root');
     const visitors = new TortureVisitors(testbed.cluster, new SeededRandom(seed, 1));
     testbed.onFault = (fault, nodes) => visitors.onFault(fault, nodes);
-    const keys = new TortureKeys(testbed.cluster, new SeededRandom(seed, 2));
+    const judgedUsers = new JudgedUsers(testbed, new SeededRandom(seed, 2));
     testbed.app.start(testbed.cluster.urls, seed);
-    const nemesis = new Nemesis(testbed, random);
+    const nemesis = new Nemesis(testbed, random, judgedUsers);
     await nemesis.run(performance.now() + minutes * 60_000, say);
     await testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
     testbed.recordCalm();
     say('calm: all nodes agree');
     await pause(1_000); // publishing goes on a little longer, now without faults
     const visited = await visitors.finish();
-    const keyed = await keys.finish();
+    const judged = await judgedUsers.finish();
     const online = await testbed.app.finish(allReaders);
     const unacked = new Set<string>();
     const { figures, ...verdict } = await settleAndCheck(testbed, LAST_DELIVERY_TIMEOUT_MS, {
@@ -55,15 +60,14 @@ export const faults: TortureScenario = {
         if (event.kind === 'pub-unknown' || event.kind === 'pub-fail') unacked.add(`${event.ch} ${event.p} ${event.n}`);
       },
     });
-    const failures = [...verdict.failures, ...visited.failures, ...keyed.failures, ...online.failures];
+    const failures = [...verdict.failures, ...visited.failures, ...judged.failures, ...online.failures];
     // over HTTP, the order of messages is not guaranteed
     const orderedPublishers = new Set(publishers.filter(({ via }) => via !== 'http').map(({ name }) => name));
     let listed = 0;
     for (const room of channels) listed += await checkHistory(testbed, room, orderedPublishers, unacked, failures);
-    const counts = [...nemesis.counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
     const history = { name: 'messages that every node lists at the end', value: listed };
-    const others = [visited, keyed, online].flatMap((outcome) => outcome.figures);
-    return { failures, figures: [...counts, ...figures, ...others, history] };
+    const others = [visited, judged, online].flatMap((outcome) => outcome.figures);
+    return { failures, figures: [...nemesis.figures, ...figures, ...others, history] };
   },
 };
 

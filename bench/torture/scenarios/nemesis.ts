@@ -1,6 +1,9 @@
 /** Injects random faults, like the nemesis of Jepsen, but only those that the guarantees cover. */
 import { setTimeout as pause } from 'node:timers/promises';
+import type { Outage } from '../../../test/sim/model/history.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
+import type { Figure } from '../../harness/figures.js';
+import type { JudgedUsers } from '../harness/judged-users.js';
 import type { TortureNode } from '../harness/node-process.js';
 import type { TortureTestbed } from '../harness/testbed.js';
 
@@ -14,30 +17,45 @@ const JOINED_MAX = 2;
 
 export class Nemesis {
   /** How often each fault was injected, by the name of its method. */
-  readonly counts = new Map<string, number>();
+  readonly #counts = new Map<string, number>();
   readonly #testbed: TortureTestbed;
   readonly #random: SeededRandom;
   /** Names of the nodes that `join` has started and `leave` has not removed. */
   readonly #joined: string[] = [];
+  readonly #users: JudgedUsers;
   #joinCount = 0;
+  /** Tells the judged users that the current fault is over. */
+  #endOutage = async (): Promise<void> => undefined;
 
-  constructor(testbed: TortureTestbed, random: SeededRandom) {
+  constructor(testbed: TortureTestbed, random: SeededRandom, users: JudgedUsers) {
+    this.#users = users;
     this.#testbed = testbed;
     this.#random = random;
   }
 
-  /** Injects faults until `performance.now()` reaches `endAt`. */
+  get figures(): Figure[] {
+    return [...this.#counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
+  }
+
+  /** Injects faults until `performance.now()` reaches `endAt`, and waits until the nodes agree after the last. */
   async run(endAt: number, say: (line: string) => void): Promise<void> {
+    const recoveries: Promise<void>[] = [];
     while (performance.now() < endAt) {
       // the intervals are distributed exponentially
       const nextAt = performance.now() - Math.log(1 - this.#random.next()) * FAULT_INTERVAL_MEAN_MS;
       const fault = this.#random.pick(this.#allowedFaults());
-      this.counts.set(fault.name, (this.counts.get(fault.name) ?? 0) + 1);
+      this.#counts.set(fault.name, (this.#counts.get(fault.name) ?? 0) + 1);
       const what = await fault.call(this);
+      // the next fault need not wait for this, so a failure is only thrown at the end
+      recoveries.push(this.#endOutage());
+      recoveries.at(-1)!.catch(() => undefined);
       const { acked, delivered, pending, gaps } = await this.#testbed.counts();
-      say(`${what}; ${acked} acknowledged, ${pending} waiting, ${delivered} delivered, ${gaps} gaps`);
+      say(
+        acked === 0 ? what : `${what}; ${acked} acknowledged, ${pending} waiting, ${delivered} delivered, ${gaps} gaps`,
+      );
       await pause(Math.max(0, Math.min(nextAt, endAt) - performance.now()));
     }
+    await Promise.all(recoveries);
   }
 
   #allowedFaults(): (() => Promise<string>)[] {
@@ -54,7 +72,7 @@ export class Nemesis {
     await cluster.untilAgreed(AGREE_TIMEOUT_MS);
     await pause(BEFORE_KILL_MS);
     const nodes = this.#random.chance(0.3) ? cluster.live : [this.#random.pick(cluster.live)];
-    this.#record('kill', ...nodes);
+    this.#begin('down', 'kill', ...nodes);
     await Promise.all(nodes.map((node) => node.kill()));
     const restarts = nodes.map(async ({ name, process }) => {
       // restart the node before the others can notice that it died, or long after
@@ -70,7 +88,7 @@ export class Nemesis {
   async stop(): Promise<string> {
     const node = this.#random.pick(this.#testbed.cluster.live);
     const stoppedMs = this.#random.chance(0.5) ? this.#random.between(200, 1_500) : this.#random.between(3_000, 10_000);
-    this.#record('stop', node);
+    this.#begin('unreachable', 'stop', node);
     node.signal('SIGSTOP');
     await pause(stoppedMs);
     node.signal('SIGCONT');
@@ -82,7 +100,7 @@ export class Nemesis {
     const nodes = this.#random.shuffled(this.#testbed.cluster.live);
     const smallerSize = 1 + this.#random.below(Math.floor(nodes.length / 2));
     const sides = [nodes.slice(0, smallerSize), nodes.slice(smallerSize)] as const;
-    this.#record('partition', ...sides[0]);
+    this.#begin('unreachable', 'partition', ...sides[0]);
     for (const one of sides[0]) for (const other of sides[1]) this.#cutApart(one, other);
     const names = sides.map((side) => side.map(({ name }) => name).join('+'));
     return `partition ${names.join(' | ')} for ${await this.#healAfter(2_000, 12_000)}`;
@@ -92,7 +110,7 @@ export class Nemesis {
   async isolate(): Promise<string> {
     const [node, ...others] = this.#random.shuffled(this.#testbed.cluster.live);
     const direction = this.#random.pick(['both', 'in', 'out'] as const);
-    this.#record(`isolate-${direction}`, node!);
+    this.#begin('unreachable', `isolate-${direction}`, node!);
     for (const other of others) {
       if (direction !== 'out') this.#testbed.network.cut(other.place, node!.place);
       if (direction !== 'in') this.#testbed.network.cut(node!.place, other.place);
@@ -104,7 +122,7 @@ export class Nemesis {
     const { cluster } = this.#testbed;
     await cluster.untilAgreed(AGREE_TIMEOUT_MS);
     const node = this.#random.pick(cluster.live);
-    this.#record('drain', node);
+    this.#begin('unreachable', 'drain', node);
     await cluster.drain(node.name);
     await pause(this.#random.between(0, 2_000));
     await cluster.start(node.name);
@@ -113,6 +131,7 @@ export class Nemesis {
 
   async join(): Promise<string> {
     const name = `j${++this.#joinCount}`;
+    this.#endOutage = this.#users.onOutage('unsettled', [name]);
     this.#record('join', await this.#testbed.cluster.start(name));
     this.#joined.push(name);
     return `join ${name}`;
@@ -122,7 +141,7 @@ export class Nemesis {
     const { cluster } = this.#testbed;
     await cluster.untilAgreed(AGREE_TIMEOUT_MS);
     const name = this.#joined.shift()!;
-    this.#record('drain', cluster.node(name));
+    this.#begin('unreachable', 'drain', cluster.node(name));
     await cluster.drain(name);
     cluster.remove(name);
     return `leave ${name}`;
@@ -140,6 +159,14 @@ export class Nemesis {
     this.#testbed.network.heal();
     this.#record('heal');
     return seconds(cutMs);
+  }
+
+  #begin(kind: Outage['kind'], fault: string, ...nodes: readonly TortureNode[]): void {
+    this.#endOutage = this.#users.onOutage(
+      kind,
+      nodes.map(({ name }) => name),
+    );
+    this.#record(fault, ...nodes);
   }
 
   #record(fault: string, ...nodes: readonly TortureNode[]): void {

@@ -4,10 +4,9 @@ import type { Core } from '../../../lib/core/node.js';
 import type { AppendResult } from '../../../lib/wire/entry.js';
 import { HalodError } from '../../../lib/wire/errors.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
-import { type Door, itemOf, NO_CONNECTION, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import { type Door, itemOf, NO_CONNECTION, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
 import { textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
-import { READ_LIMIT } from './user-program.js';
 
 const DELAY_MS = 0.5;
 

@@ -5,7 +5,7 @@ import type { Core } from '../../../lib/core/node.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
 import { Callers } from '../model/callers.js';
-import { describeHistory, type History, NEVER, type Outage, textsIn } from '../model/history.js';
+import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '../model/history.js';
 import { judge } from '../model/rules.js';
 import { USERS } from '../model/workload.js';
 import { LAN } from '../network-options.js';
@@ -19,7 +19,7 @@ export interface JudgeOutcome {
   readonly scenario: JudgeScenario;
   readonly violations: readonly SimViolation[];
   readonly hash: string;
-  readonly history: History;
+  readonly history: UserHistory;
 }
 
 /** After the last answer: bound keys have followed their holders, and readers have everything. */

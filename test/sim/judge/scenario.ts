@@ -3,7 +3,7 @@
  * Operations crowd around the moments at which faults begin and end.
  */
 import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/channel/options.js';
-import { type Operation, Workload } from '../model/workload.js';
+import { type Operation, OperationMix } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 
 export type JudgeFault =
@@ -70,7 +70,7 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),
   };
   const { faults, endsAt } = makeFaults(random, nodes, NOTICE_MS[timing]);
-  const workload = new Workload(new SeededRandom(seed, 6), channels, LARGE_BYTES);
+  const workload = new OperationMix(new SeededRandom(seed, 6), channels, LARGE_BYTES);
   const steps: Step[] = [...faults, ...workload.opening().map((operation) => ({ at: USERS_START_MS, ...operation }))];
   for (const at of timesOfOperations(random, faults, endsAt)) {
     steps.push(...workload.next().map((operation) => ({ at, ...operation })));
@@ -129,7 +129,7 @@ function timesOfOperations(random: SeededRandom, faults: readonly Step[], endsAt
 }
 
 /** Channels that are filled with keys and emptied again, one after the other: a few large ones, or many small ones. */
-function boards(random: SeededRandom, workload: Workload, endsAt: number): Step[] {
+function boards(random: SeededRandom, workload: OperationMix, endsAt: number): Step[] {
   const [count, keys, bytes] = random.pick([[20, 4, 12_000] as const, [300, 1, 12] as const]);
   const how = random.pick(['remove', 'clear'] as const);
   const everyMs = (endsAt - USERS_START_MS) / count;

@@ -3,15 +3,15 @@ import { ClientCore } from '../../../lib/client/core/core.js';
 import { isRemoval } from '../../../lib/client/core/reader.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
-import { type ClientDoor, itemOf, type ReadKind, type WriteAnswer } from '../model/callers.js';
-import { type Reading, textsIn, type Write } from '../model/history.js';
+import { type ClientDoor, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
+import { type ReaderRecord, textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 
 type Values = Map<string, WireMessage>;
 
 interface Room {
-  readonly reading: Reading;
+  readonly reading: ReaderRecord;
   values: Values;
   /** What has arrived since the state was requested; null unless it is being read. */
   loading: Values | null;
@@ -19,7 +19,6 @@ interface Room {
 }
 
 const RELOAD_MS = 1_000;
-export const READ_LIMIT = 1_000;
 
 export class UserProgram extends ConnectedProgram implements Program, ClientDoor {
   protected readonly core: ClientCore;
@@ -81,7 +80,7 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     this.#query(kind, channel, (messages) => messages && done(messages.flatMap(({ data }) => textsIn(data))));
   }
 
-  join(reading: Reading, after: string): void {
+  join(reading: ReaderRecord, after: string): void {
     this.#rooms.set(reading.channel, { reading, values: new Map(), loading: null, isOutdated: false });
     this.#soon(() => this.core.subscribe(reading.channel, after));
   }

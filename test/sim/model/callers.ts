@@ -1,6 +1,6 @@
 /** Carries out operations and records them. Callers with plain HTTP try again at another node, as the manual tells them to. */
 import type { PublishItem } from '../../../lib/wire/client.js';
-import { dataOf, History, NEVER, type Read, type Reading, textOfNumber, type Write } from './history.js';
+import { dataOf, NEVER, type Read, type ReaderRecord, textOfNumber, UserHistory, type Write } from './history.js';
 import type { Operation, WriteOperation } from './workload.js';
 
 export type WriteAnswer = { readonly id: string } | { readonly code: string; readonly retry: boolean };
@@ -14,7 +14,7 @@ export interface Door {
 
 export interface ClientDoor extends Door {
   /** Subscribes, and fills in the reading. */
-  join(reading: Reading, after: string): void;
+  join(reading: ReaderRecord, after: string): void;
   leave(channel: string): void;
   /** The texts in the subscription's `state`. */
   stateOf(channel: string): string[];
@@ -23,7 +23,7 @@ export interface ClientDoor extends Door {
 export interface CallerPorts {
   now(): number;
   after(ms: number, run: () => void): void;
-  client(user: string): ClientDoor;
+  client(user: string, channel: string): ClientDoor;
   /** Any whole number stands for some node. */
   node(number: number): Door;
 }
@@ -31,13 +31,15 @@ export interface CallerPorts {
 /** The answer of a door that could not even connect. */
 export const NO_CONNECTION: WriteAnswer = { code: 'no-connection', retry: true };
 
+/** The most that one read returns. */
+export const READ_LIMIT = 1_000;
 const UNKNOWN: WriteAnswer = { code: 'unknown', retry: false };
 const ATTEMPT_MS = 2_500;
 const RETRY_MS = 300;
 const GIVE_UP_MS = 20_000;
 
 export class Callers {
-  readonly history = new History();
+  readonly history = new UserHistory();
   readonly #ports: CallerPorts;
   readonly #writes = new Map<number, Write>();
 
@@ -57,18 +59,18 @@ export class Callers {
         if (this.#openReading(user, channel) !== undefined) return;
         const reading = { user, channel, calledAt, subscribedAt: NEVER, endedAt: NEVER, events: [] };
         this.history.readings.push(reading);
-        return this.#ports.client(user).join(reading, operation.after);
+        return this.#ports.client(user, channel).join(reading, operation.after);
       }
       case 'leave': {
         const reading = this.#openReading(user, channel);
         if (reading === undefined) return;
         reading.endedAt = calledAt;
-        return this.#ports.client(user).leave(channel);
+        return this.#ports.client(user, channel).leave(channel);
       }
       case 'history':
       case 'state': {
         const { kind } = operation;
-        const door = node === undefined ? this.#ports.client(user) : this.#ports.node(node);
+        const door = node === undefined ? this.#ports.client(user, channel) : this.#ports.node(node);
         const by = node === undefined ? user : `HTTP (node ${node})`;
         return door.read(kind, channel, (texts) => this.addRead({ kind, by, channel, calledAt, texts }));
       }
@@ -84,12 +86,12 @@ export class Callers {
   /** Records the `state` of each subscription as a read. It is only current when the cluster is at rest. */
   readSubscriptions(): void {
     for (const { user, channel } of this.history.readings.filter(({ endedAt }) => endedAt === NEVER)) {
-      const texts = this.#ports.client(user).stateOf(channel);
+      const texts = this.#ports.client(user, channel).stateOf(channel);
       this.addRead({ kind: 'state', by: `the subscription of ${user}`, channel, calledAt: this.#ports.now(), texts });
     }
   }
 
-  #openReading(user: string, channel: string): Reading | undefined {
+  #openReading(user: string, channel: string): ReaderRecord | undefined {
     return this.history.readings.findLast((r) => r.user === user && r.channel === channel && r.endedAt === NEVER);
   }
 
@@ -100,7 +102,7 @@ export class Callers {
     const write = this.#begin({ ...fields, text: textOfNumber(number), target, calledAt });
     this.#writes.set(number, write);
     if (node !== undefined) return this.#attempt(write, node, calledAt + GIVE_UP_MS);
-    this.#ports.client(write.user).write(write, (answer) => this.#end(write, answer));
+    this.#ports.client(write.user, write.channel).write(write, (answer) => this.#end(write, answer));
   }
 
   #attempt(write: Write, node: number, giveUpAt: number): void {

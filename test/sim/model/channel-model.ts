@@ -2,7 +2,7 @@
  * What follows from the writes to one channel. A write takes its place in the channel's order at some moment between its call and
  * its answer, so of many facts the model knows only that they surely hold, or that they may.
  */
-import { type ChannelLimits, NEVER, type Reading, type Write } from './history.js';
+import { type ChannelLimits, NEVER, type ReaderRecord, type Write } from './history.js';
 import type { Timeline } from './timeline.js';
 
 /** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
@@ -23,13 +23,13 @@ export class ChannelModel {
   readonly writes: readonly Write[];
   /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
   readonly stored: readonly Write[];
-  readonly readings: readonly Reading[];
+  readonly readings: readonly ReaderRecord[];
   readonly #limits: ChannelLimits;
   readonly #timeline: Timeline;
   /** The latest time at which each write can have taken its place. */
   readonly #placedBy = new Map<Write, number>();
 
-  constructor(all: readonly Write[], readings: readonly Reading[], limits: ChannelLimits, timeline: Timeline) {
+  constructor(all: readonly Write[], readings: readonly ReaderRecord[], limits: ChannelLimits, timeline: Timeline) {
     this.all = all;
     this.readings = readings;
     this.#limits = limits;
@@ -132,7 +132,7 @@ export class ChannelModel {
   isAtRest(from: number, to: number): boolean {
     const isChanging = (write: Write): boolean =>
       write.calledAt <= to && this.#placedBy.get(write)! + FOLLOW_MS >= from;
-    const hasMoved = ({ calledAt, endedAt }: Reading): boolean =>
+    const hasMoved = ({ calledAt, endedAt }: ReaderRecord): boolean =>
       [calledAt, endedAt].some((at) => at <= to && at + FOLLOW_MS >= from);
     const isQuiet = !this.writes.some(isChanging) && !this.readings.some(hasMoved);
     return isQuiet && this.#limits.keyAgeMs === undefined && this.#timeline.isCalm(from - FOLLOW_MS, to);
@@ -157,7 +157,7 @@ export class ChannelModel {
 
   /** The user has read the channel since before the set, and the nodes have had time to see that. */
   #isHeld(set: Write, from: number, to: number): boolean {
-    const stays = ({ user, subscribedAt, endedAt }: Reading): boolean =>
+    const stays = ({ user, subscribedAt, endedAt }: ReaderRecord): boolean =>
       user === set.user && subscribedAt <= set.calledAt && endedAt > to;
     return this.readings.some(stays) && this.#timeline.isCalm(Math.max(set.calledAt, from - FOLLOW_MS), to);
   }

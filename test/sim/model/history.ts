@@ -49,7 +49,7 @@ export type ReaderEvent = { readonly at: number } & (
 );
 
 /** One subscription of a client of the library, over all its connections. */
-export interface Reading {
+export interface ReaderRecord {
   readonly user: string;
   readonly channel: string;
   readonly calledAt: number;
@@ -99,10 +99,10 @@ export interface Settings {
 }
 
 /** It must end with a calm time, in which readers get what they still lack. */
-export class History {
+export class UserHistory {
   readonly writes: Write[] = [];
   readonly reads: Read[] = [];
-  readonly readings: Reading[] = [];
+  readonly readings: ReaderRecord[] = [];
   readonly outages: Outage[] = [];
   readonly memory: MemorySample[] = [];
 }
@@ -130,7 +130,7 @@ export function describeRead({ kind, by, channel, calledAt, returnedAt }: Read):
 }
 
 /** Everything in the order of time, one line each. */
-export function describeHistory({ writes, reads, readings, outages }: History): string[] {
+export function describeHistory({ writes, reads, readings, outages }: UserHistory): string[] {
   const lines: (readonly [number, string])[] = [
     ...writes.map((write) => [write.calledAt, `${write.channel} ${describeWrite(write)}`] as const),
     ...reads.map((read) => [read.calledAt, `${describeRead(read)} has [${read.texts.join(' ')}]`] as const),

@@ -1,12 +1,20 @@
 /** Each rule finds a small wrong history, and accepts the nearest right one. All times here are in seconds. */
 import test from 'ava';
-import { type ChannelLimits, History, NEVER, type Outage, type Read, type ReaderEvent, type Write } from './history.js';
+import {
+  type ChannelLimits,
+  NEVER,
+  type Outage,
+  type Read,
+  type ReaderEvent,
+  UserHistory,
+  type Write,
+} from './history.js';
 import { judge, RULES, type Rule } from './rules.js';
 
 const MEMORY_BYTES = 1_000_000;
 
 class Story {
-  readonly history = new History();
+  readonly history = new UserHistory();
   limits: ChannelLimits = { messages: 100, bytes: 100_000, ageMs: 3_600_000 };
 
   /** Its id is its text, unless `fields` has another. */

@@ -3,12 +3,12 @@ import { ChannelModel, edits, hasSameId, mayBeStored, messageIdOf } from './chan
 import {
   describeRead,
   describeWrite,
-  type History,
   NEVER,
   type Read,
-  type Reading,
+  type ReaderRecord,
   type Settings,
   seconds,
+  type UserHistory,
   type Write,
 } from './history.js';
 import { Timeline } from './timeline.js';
@@ -54,7 +54,7 @@ const MEMORY_MS = 16 * 60_000;
 const MEMORY_SLACK_BYTES = 64 * 1024;
 
 /** The violations, the earliest first. */
-export function judge(history: History, settings: Settings): Violation[] {
+export function judge(history: UserHistory, settings: Settings): Violation[] {
   return new Judge(history, settings).violations.sort((a, b) => a.time - b.time);
 }
 
@@ -67,7 +67,7 @@ class Judge {
   /** The newest read of each channel's state. */
   readonly #states = new Map<ChannelModel, Read>();
 
-  constructor({ writes: recorded, reads, readings, outages, memory }: History, settings: Settings) {
+  constructor({ writes: recorded, reads, readings, outages, memory }: UserHistory, settings: Settings) {
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt
@@ -237,7 +237,7 @@ class Judge {
 
   // what subscribers get
 
-  #checkReading(channel: ChannelModel, reading: Reading): void {
+  #checkReading(channel: ChannelModel, reading: ReaderRecord): void {
     const where = `${reading.user}, reading ${reading.channel} since ${seconds(reading.calledAt)},`;
     const received = new Map<Write, string>();
     /** What the app still shows, with the id of its message. */
@@ -251,7 +251,7 @@ class Judge {
         for (const write of this.#shown(event.text, reading.channel, where, reading.calledAt, event.at)) {
           // a retry is a new message once its id is free
           const isNew = write.returnedAt > write.calledAt && !channel.holdsId(write, write.returnedAt);
-          if (received.get(write) === event.id && !isNew)
+          if (received.get(write) === event.id && !isNew && write.kind !== 'edit')
             this.#report('delivered-once', event.at, `${where} got twice`, write);
           received.set(write, event.id);
           screen.set(write, write.target ?? event.id);
@@ -262,6 +262,8 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
+      // the library drops an edit that arrives after a newer one
+      if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
       const later = [...received.keys()].find(
         (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, other.returnedAt),
       );

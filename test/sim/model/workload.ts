@@ -44,7 +44,7 @@ const WEIGHTS = {
 type Choice = keyof typeof WEIGHTS;
 const SMALL_BYTES = 12;
 
-export class Workload {
+export class OperationMix {
   readonly #random: SeededRandom;
   readonly #channels: readonly string[];
   readonly #weights: (readonly [Choice, number])[];

@@ -1,0 +1,124 @@
+/** The calls of the model's users (test/sim/model) to real nodes: with halod's client over every transport, and with plain HTTP. */
+import { type Client, connect, type HalodError, type Subscription } from '../../../lib/client/index.js';
+import type { ErrorBody } from '../../../lib/wire/errors.js';
+import {
+  type ClientDoor,
+  type Door,
+  itemOf,
+  NO_CONNECTION,
+  READ_LIMIT,
+  type ReadKind,
+  type WriteAnswer,
+} from '../../../test/sim/model/callers.js';
+import { type ReaderRecord, textsIn, type Write } from '../../../test/sim/model/history.js';
+
+const REQUEST_TIMEOUT_MS = 40_000;
+
+/** The data and the options of a publish, as a user writes them. */
+function publishOf(write: Write) {
+  const { channel: _, data, kind, while: __, ...options } = itemOf(write);
+  const more = { ...(write.isBound && { while: 'connected' as const }), ...(kind === 'end' && { end: true as const }) };
+  return { data: JSON.parse(data) as unknown, options: { ...options, ...more } };
+}
+
+const textsOf = ({ messages }: { readonly messages: readonly { readonly data: unknown }[] }): string[] =>
+  messages.flatMap(({ data }) => textsIn(data));
+
+export class LibraryDoor implements ClientDoor {
+  readonly client: Client;
+  readonly #subscriptions = new Map<string, Subscription>();
+
+  constructor(urls: readonly string[], user: string, transport: 'websocket' | 'sse' | 'poll') {
+    // failures show in the answers and in the events of subscriptions
+    this.client = connect(urls, { user, transports: [transport] }).on('error', () => undefined);
+  }
+
+  write(write: Write, done: (answer: WriteAnswer) => void): void {
+    const { data, options } = publishOf(write);
+    this.client.publish(write.channel, data, options).then(done, (error: HalodError) => done(error));
+  }
+
+  read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
+    this.client.history(channel, { limit: READ_LIMIT, ...(kind === 'state' && { after: kind }) }).then(
+      (answer) => done(textsOf(answer)),
+      () => undefined,
+    );
+  }
+
+  join(reading: ReaderRecord, after: string): void {
+    const subscription = this.client.subscribe(reading.channel, { after, state: true });
+    this.#subscriptions.set(reading.channel, subscription);
+    const { events } = reading;
+    const onMessage = ({ id, data }: { readonly id: string; readonly data: unknown }): void => {
+      for (const text of textsIn(data)) events.push({ at: performance.now(), type: 'message', text, id });
+    };
+    subscription.on('message', onMessage).on('edited', onMessage);
+    subscription.on('deleted', ({ id }) => events.push({ at: performance.now(), type: 'deleted', id }));
+    subscription.on('gap', () => events.push({ at: performance.now(), type: 'gap' }));
+    subscription.on('subscribed', () => {
+      reading.subscribedAt = Math.min(reading.subscribedAt, performance.now());
+    });
+    subscription.on('close', () => {
+      reading.endedAt = Math.min(reading.endedAt, performance.now());
+    });
+  }
+
+  leave(channel: string): void {
+    this.#subscriptions.get(channel)!.close();
+  }
+
+  stateOf(channel: string): string[] {
+    return [...this.#subscriptions.get(channel)!.state.values()].flatMap(textsIn);
+  }
+}
+
+export class HttpDoor implements Door {
+  readonly #url: string;
+
+  constructor(url: string) {
+    this.#url = url;
+  }
+
+  write(write: Write, done: (answer: WriteAnswer) => void): void {
+    const { kind, channel, user, target } = write;
+    const { data, options } = publishOf(write);
+    const body = JSON.stringify({ channel, data, ...options, ...(user !== '' && { as: user }) });
+    const answer =
+      kind === 'delete' || kind === 'clear'
+        ? this.#fetch(`history?${new URLSearchParams({ channel, ...(target && { id: target }) })}`, 'DELETE')
+        : this.#fetch('publish', 'POST', body);
+    answer
+      .then((response) => response.json() as Promise<{ readonly id: string; readonly error?: ErrorBody }>)
+      .then(
+        ({ id, error }) => done(error ?? { id }),
+        (error: { readonly cause?: { readonly code?: string } }) =>
+          done(error.cause?.code === 'ECONNREFUSED' ? NO_CONNECTION : { code: 'timeout', retry: true }),
+      );
+  }
+
+  read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
+    this.texts(kind, channel).then(done, () => undefined);
+  }
+
+  async texts(kind: ReadKind, channel: string): Promise<string[]> {
+    const name = encodeURIComponent(channel);
+    if (kind === 'state') return textsIn(await this.#get(`state/${name}`));
+    return textsOf(JSON.parse(await this.#get(`history/${name}?limit=${READ_LIMIT}`)));
+  }
+
+  async backup(): Promise<string[]> {
+    return textsIn(await this.#get('backup'));
+  }
+
+  async #get(path: string): Promise<string> {
+    const response = await this.#fetch(path);
+    const content = await response.text();
+    if (!response.ok) throw new Error(`GET ${path}: ${content}`);
+    return content;
+  }
+
+  #fetch(path: string, method = 'GET', body?: string): Promise<Response> {
+    const content = body === undefined ? {} : { body, headers: { 'content-type': 'application/json' } };
+    return fetch(`${this.#url}/v1/${path}`, { method, ...content, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  }
+}

@@ -1,0 +1,147 @@
+/** Users and apps that do everything that the model knows (test/sim/model), whatever happens to the nodes. The model judges it. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
+import { Callers } from '../../../test/sim/model/callers.js';
+import { describeHistory, NEVER, type Outage } from '../../../test/sim/model/history.js';
+import { judge } from '../../../test/sim/model/rules.js';
+import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
+import type { SeededRandom } from '../../../test/sim/world-random.js';
+import type { TortureOutcome } from '../scenario.js';
+import { until } from './cluster.js';
+import { HttpDoor, LibraryDoor } from './doors.js';
+import type { TortureTestbed } from './testbed.js';
+
+const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
+const LARGE_BYTES = 1_500;
+/** The limits of channels, by the first part of their names. */
+const LIMITS = new Map(
+  Object.entries({
+    none: { messages: 0 },
+    one: { messages: 1 },
+    few: { messages: 4 },
+    small: { bytes: 3 * LARGE_BYTES },
+    usual: {},
+  }).map(([name, limits]) => [name, { ...CHANNELS_DEFAULTS.history, ...limits }]),
+);
+const RULES = [...LIMITS].map(([name, { messages, bytes }]) => [
+  `${name}:*`,
+  { history: messages, 'history-bytes': bytes },
+]);
+/** The nodes need these options. */
+export const JUDGED_OPTIONS = ['--channels', JSON.stringify(Object.fromEntries(RULES))];
+
+/** Each round has new channels, new clients and its own mix of operations. Its readers stay until the end of the run. */
+const ROUND_MS = 30_000;
+const OPERATION_INTERVAL_MS = 200;
+const BACKUP_INTERVAL_MS = 20_000;
+const AGREE_TIMEOUT_MS = 90_000;
+const ANSWER_TIMEOUT_MS = 45_000;
+const SETTLE_MS = 15_000;
+/** Longer than in the simulator, because all nodes share a few cores. */
+const NOTICE_MS = 8_000;
+const MEET_MS = 4_000;
+
+export class JudgedUsers {
+  readonly #testbed: TortureTestbed;
+  readonly #random: SeededRandom;
+  readonly #callers: Callers;
+  readonly #nodes: number;
+  readonly #channels: string[] = [];
+  /** By round and user. */
+  readonly #clients = new Map<string, LibraryDoor>();
+  readonly #timers: NodeJS.Timeout[];
+  #mix!: OperationMix;
+  #rounds = 0;
+
+  constructor(testbed: TortureTestbed, random: SeededRandom) {
+    const { cluster } = testbed;
+    this.#testbed = testbed;
+    this.#random = random;
+    this.#nodes = cluster.nodes.size;
+    this.#callers = new Callers({
+      now: () => performance.now(),
+      after: (ms, run) => void setTimeout(run, ms),
+      client: (user, channel) => this.#clients.get(`${channel.split(':')[1]} ${user}`)!,
+      node: (number) => new HttpDoor(cluster.urls[number % cluster.urls.length]!),
+    });
+    this.#beginRound();
+    this.#timers = [
+      setInterval(() => this.#beginRound(), ROUND_MS),
+      setInterval(() => this.#mix.next().map((operation) => this.#callers.perform(operation)), OPERATION_INTERVAL_MS),
+      setInterval(() => this.#readBackup(random.pick(cluster.urls)).catch(() => undefined), BACKUP_INTERVAL_MS),
+    ];
+  }
+
+  /** Returns a function to call when the fault is over. */
+  onOutage(kind: Outage['kind'], nodes: readonly string[]): () => Promise<void> {
+    const outage = { kind, nodes, from: performance.now(), to: NEVER };
+    this.#callers.history.outages.push(outage);
+    return async () => {
+      await this.#testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
+      outage.to = performance.now();
+    };
+  }
+
+  /** Stops the operations, reads everything at every node, and judges. */
+  async finish(): Promise<TortureOutcome> {
+    const { cluster, directory } = this.#testbed;
+    const callers = this.#callers;
+    const { history } = callers;
+    for (const timer of this.#timers) clearInterval(timer);
+    await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0);
+    await pause(SETTLE_MS);
+    for (const url of cluster.urls) {
+      await this.#readBackup(url);
+      for (const channel of this.#channels) {
+        for (const kind of ['history', 'state'] as const) {
+          const calledAt = performance.now();
+          callers.addRead({ kind, by: url, channel, calledAt, texts: await new HttpDoor(url).texts(kind, channel) });
+        }
+      }
+    }
+    callers.readSubscriptions();
+    const violations = judge(history, {
+      acks: CHANNELS_DEFAULTS.acks,
+      nodes: this.#nodes,
+      memoryBytes: CHANNELS_DEFAULTS.historyBytesPerNode,
+      noticeMs: NOTICE_MS,
+      meetMs: MEET_MS,
+      limitsOf: (channel) => LIMITS.get(channel.split(':')[0]!)!,
+    });
+    writeFileSync(join(directory, 'judged.txt'), describeHistory(history).join('\n'));
+    await Promise.all([...this.#clients.values()].map(({ client }) => client.close()));
+    const stored = history.writes.filter(({ outcome }) => outcome === 'stored');
+    const count = (...kinds: string[]): number => stored.filter(({ kind }) => kinds.includes(kind)).length;
+    return {
+      failures: violations.map(({ rule, what }) => `${rule}: ${what}`),
+      figures: [
+        { name: 'judged: messages, edits and ends', value: count('publish', 'edit', 'end') },
+        { name: 'judged: keys set or removed', value: count('set', 'remove') },
+        { name: 'judged: deletions and clearings', value: count('delete', 'clear') },
+        { name: 'judged: writes that were refused or got no answer', value: history.writes.length - stored.length },
+        { name: 'judged: reads and backups', value: history.reads.length },
+        { name: 'judged: broken rules', value: violations.length, goalMax: 0 },
+      ],
+    };
+  }
+
+  #beginRound(): void {
+    const random = this.#random;
+    const round = ++this.#rounds;
+    const channels = ['usual', random.pick([...LIMITS.keys()]), random.pick([...LIMITS.keys()])].map(
+      (limits, i) => `${limits}:${round}:${i}`,
+    );
+    this.#channels.push(...channels);
+    for (const user of USERS)
+      this.#clients.set(`${round} ${user}`, new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
+    this.#mix = new OperationMix(random, channels, LARGE_BYTES, round * 10_000);
+    for (const operation of this.#mix.opening()) this.#callers.perform(operation);
+  }
+
+  async #readBackup(url: string): Promise<void> {
+    const calledAt = performance.now();
+    this.#callers.addRead({ kind: 'backup', by: url, calledAt, texts: await new HttpDoor(url).backup() });
+  }
+}
