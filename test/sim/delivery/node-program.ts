@@ -39,6 +39,8 @@ export interface DeliveryNodeOptions {
   readonly sessionsPerSecond: number;
   /** Whether the node keeps a journal on the disk of its host. */
   readonly journal?: boolean;
+  /** How long the app now takes to check a frame of publishes. Later messages of that client wait behind it, except pings. */
+  hookMs?(): number;
   /** Receives the node's logs and state changes. */
   log(host: number, topic: string, text: string): void;
   /** The node has stored the entry, as owner or as copy. */
@@ -77,6 +79,8 @@ export class DeliveryNodeProgram implements Program {
   /** Connections that this node has closed. Messages that the client had already sent on them are ignored. */
   readonly #ended = new Set<string>();
   readonly #calls: HttpCalls;
+  /** Messages that wait for the app's hook, in the order of their times. */
+  readonly #hooked: { readonly key: string; readonly message: ClientMessage; readonly dueAt: number }[] = [];
   /** Inputs that arrive while the node reads its journal; undefined after that. */
   #deferredInputs: ((now: number) => void)[] | undefined;
   #serveAt = 0;
@@ -145,12 +149,20 @@ export class DeliveryNodeProgram implements Program {
       return now < this.#serveAt ? undefined : this.#serve(journalFilesOn(this.#ports).flat(), now);
     if (now >= this.core.nextWakeAt()) this.core.tick(now);
     this.#calls.tick(now);
+    while (this.#hooked[0] !== undefined && this.#hooked[0].dueAt <= now) {
+      const { key, message } = this.#hooked.shift()!;
+      this.#sessions.get(key)?.session.onMessage(message, now);
+    }
     this.#endTurn(now);
   }
 
   nextWakeAt(): number {
     if (this.#deferredInputs !== undefined) return this.#serveAt;
-    return Math.min(this.core.nextWakeAt(), this.#calls.nextWakeAt());
+    return Math.min(
+      this.core.nextWakeAt(),
+      this.#calls.nextWakeAt(),
+      this.#hooked[0]?.dueAt ?? Number.POSITIVE_INFINITY,
+    );
   }
 
   onLinkUp(peer: string, generation: number, now: number, dialed?: string): void {
@@ -249,8 +261,15 @@ export class DeliveryNodeProgram implements Program {
     for (const message of messages) {
       const open = this.#sessions.get(key);
       if (open === undefined) this.#openSession(from, m.conn, message, now);
-      else open.session.onMessage(message, now);
+      else if (!this.#waitsForHook(key, message, now)) open.session.onMessage(message, now);
     }
+  }
+
+  #waitsForHook(key: string, message: ClientMessage, now: number): boolean {
+    const hookMs = message.type === 'publish' ? (this.#options.hookMs?.() ?? 0) : 0;
+    if (message.type === 'ping' || (hookMs === 0 && !this.#hooked.some((other) => other.key === key))) return false;
+    this.#hooked.push({ key, message, dueAt: Math.max(now + hookMs, this.#hooked.at(-1)?.dueAt ?? 0) });
+    return true;
   }
 
   #openSession(from: string, conn: number, message: ClientMessage, now: number): void {

@@ -12,7 +12,15 @@ import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 import { NodeDoor } from './node-door.js';
-import { type JudgeFault, type JudgeScenario, NODES_MAX, NOTICE_MS, type Step, USERS_START_MS } from './scenario.js';
+import {
+  type CutKind,
+  type JudgeFault,
+  type JudgeScenario,
+  NODES_MAX,
+  NOTICE_MS,
+  type Step,
+  USERS_START_MS,
+} from './scenario.js';
 import { UserProgram } from './user-program.js';
 
 export interface JudgeOutcome {
@@ -44,6 +52,7 @@ class JudgeRun {
   readonly #members: number[];
   /** The hosts whose nodes are down or leave. */
   readonly #stopped = new Set<number>();
+  #hook = { ms: 0, until: 0 };
 
   constructor(scenario: JudgeScenario, print: Print | undefined) {
     this.#scenario = scenario;
@@ -78,7 +87,10 @@ class JudgeRun {
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
       this.#lookAfter(SETTLE_MS);
       if (scenario.rests) this.#lookAfter(REST_MS);
-      const limitsOf = (channel: string) => ruleOf(options, channel).history;
+      const limitsOf = (channel: string) => ({
+        ...ruleOf(options, channel).history,
+        keyAgeMs: (options.keyLimits.find(({ pattern }) => pattern === channel) as { keyAge?: number })?.keyAge,
+      });
       const settings = { acks: options.acks, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
       this.#violations.push(...judge(history, { ...settings, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS }));
     } catch (error) {
@@ -101,8 +113,9 @@ class JudgeRun {
       this.#print?.(`${(this.#time / 1_000).toFixed(3)}s node ${host} ${topic}: ${text}`);
       if (topic === 'misbehaved') this.#violations.push({ rule: topic, what: `node ${host}: ${text}` });
     };
+    const hookMs = () => (this.#world.now < this.#hook.until ? this.#hook.ms : 0);
     const settings = { slots: options.slots, channels: options, timing: TIMINGS[timing], seeds: urls };
-    return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal: true, log }, ports);
+    return new DeliveryNodeProgram({ ...settings, sessionsPerSecond: 200, journal: true, log, hookMs }, ports);
   }
 
   #take(step: Step): void {
@@ -119,6 +132,10 @@ class JudgeRun {
       const recent = this.#callers.history.outages.filter(({ to }) => to !== NEVER && to + MEET_MS > this.#time);
       for (const outage of [...recent, this.#begin('unsettled', this.#members)]) this.#end(outage);
       world.jump(fault.ms);
+    } else if (fault.kind === 'hook') {
+      const outage = this.#begin('unsettled', []);
+      this.#hook = { ms: fault.ms, until: world.now + fault.forMs };
+      world.at(world.now + fault.forMs + fault.ms, () => this.#end(outage));
     } else if (fault.kind === 'restore') this.#restore();
     else if (fault.kind === 'grow') {
       this.#members.push(...fault.nodes);
@@ -127,16 +144,17 @@ class JudgeRun {
     } else if (fault.kind === 'cut' || fault.kind === 'stall') {
       const outage = this.#begin('unreachable', fault.nodes);
       world.at(world.now + fault.forMs, () => this.#end(outage));
-      if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.resets);
+      if (fault.kind === 'cut') this.#cut(fault.nodes, fault.forMs, fault.how);
       else for (const host of fault.nodes) world.stall(host, fault.forMs);
     } else for (const host of fault.nodes) this.#stop(host, fault.kind, fault.forMs);
   }
 
-  #cut(nodes: readonly number[], forMs: number, resets: boolean): void {
+  #cut(nodes: readonly number[], forMs: number, how: CutKind): void {
     const world = this.#world;
     const others = Array.from({ length: NODES_MAX }, (_, i) => i).filter((host) => !nodes.includes(host));
-    if (resets) for (const a of nodes) for (const b of others) world.network.break(a, b);
-    world.inject({ at: world.now, kind: 'partition', groups: [nodes, others], forMs });
+    if (how === 'reset') for (const a of nodes) for (const b of others) world.network.break(a, b);
+    if (how !== 'in') world.inject({ at: world.now, kind: 'cut', from: nodes, to: others, forMs });
+    if (how !== 'out') world.inject({ at: world.now, kind: 'cut', from: others, to: nodes, forMs });
   }
 
   /** The node starts again after `forMs`, but not before it has left. */

@@ -6,11 +6,16 @@ import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../
 import { type Operation, OperationMix } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 
+/** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
+export type CutKind = 'reset' | 'silent' | 'in' | 'out';
+
 export type JudgeFault =
   /** `wipe` is a kill after which the disk is empty. */
   | { readonly kind: 'kill' | 'wipe' | 'drain' | 'stall'; readonly nodes: readonly number[]; readonly forMs: number }
-  /** The nodes lose touch with the others, but not with clients. `resets`: their links break, instead of falling silent. */
-  | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly resets: boolean }
+  /** The nodes lose touch with the others, but not with clients. */
+  | { readonly kind: 'cut'; readonly nodes: readonly number[]; readonly forMs: number; readonly how: CutKind }
+  /** Each frame of a client's publishes waits `ms` for the app. */
+  | { readonly kind: 'hook'; readonly ms: number; readonly forMs: number }
   | { readonly kind: 'grow'; readonly nodes: readonly number[] }
   /** All nodes lose their history, and one starts from a backup of them all. */
   | { readonly kind: 'restore' }
@@ -61,11 +66,14 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
   const channels = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
   const isFull = random.chance(0.08);
   const rules = channels.map((pattern) => ({ pattern, history: random.pick(HISTORIES), hasPresence: true }));
+  const keyAge = random.pick([2_000, 20_000, 3_600_000]);
+  const expiring = channels.filter(() => random.chance(0.1)).map((pattern) => ({ pattern, keys: 10_000, keyAge }));
   const options: ChannelsOptions = {
     ...CHANNELS_DEFAULTS,
     slots: 16,
     ...random.pick([{}, {}, {}, { copies: 2 }, nodes === 5 ? { acks: 3 } : {}]),
     rules: [...rules, { pattern: 'board:*', history: { ...USUAL, messages: 0 }, hasPresence: true }],
+    keyLimits: [...expiring, ...CHANNELS_DEFAULTS.keyLimits],
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),
   };
@@ -88,6 +96,7 @@ function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { fa
   const possible = FAULT_KINDS.filter((kind) => !overlap || (kind !== 'wipe' && kind !== 'restore'));
   const jumps = random.chance(0.4);
   const kinds = [random.pick(possible), ...possible.filter(() => random.chance(0.3))];
+  const hookMs = random.pick([0, 0, 0, 0, 100, 3_000]);
   const faults: Step[] = [];
   let members = nodes;
   let at = USERS_START_MS + 2_000;
@@ -96,16 +105,17 @@ function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { fa
     const kind = random.pick(kinds);
     const forMs = Math.round(random.pick(DURATIONS_MS) * random.between(0.8, 1.2));
     const all = random.shuffled(Array.from({ length: members }, (_, i) => i));
-    const resets = random.chance(0.5);
+    const how = random.pick(['reset', 'reset', 'silent', 'silent', 'in', 'out'] as const);
     let fault: JudgeFault;
     if (kind === 'restore') fault = { kind };
     else if (kind === 'grow') {
       const added = Array.from({ length: Math.min(NODES_MAX - members, 1 + random.below(3)) }, () => members++);
       fault = { kind, nodes: added };
     } else if (kind === 'outage') fault = { kind: 'kill', nodes: all.slice(0, 2 + random.below(members - 1)), forMs };
-    else if (kind === 'split') fault = { kind: 'cut', nodes: all.slice(0, members >> 1), forMs, resets };
-    else fault = { kind, nodes: all.slice(0, 1), forMs, ...(kind === 'cut' && { resets }) } as JudgeFault;
+    else if (kind === 'split') fault = { kind: 'cut', nodes: all.slice(0, members >> 1), forMs, how };
+    else fault = { kind, nodes: all.slice(0, 1), forMs, ...(kind === 'cut' && { how }) } as JudgeFault;
     faults.push({ at, ...fault });
+    if (hookMs > 0) faults.push({ at: at - 1_000, kind: 'hook', ms: hookMs, forMs: 2_000 });
     const lengthMs = 'forMs' in fault ? forMs : 0;
     if (jumps && random.chance(0.7)) {
       const jumpAt = at + Math.round(random.pick([-20, -500, random.between(0, lengthMs)]));

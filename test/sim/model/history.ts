@@ -62,7 +62,7 @@ export interface ReaderRecord {
 
 /**
  * `down`: the nodes do not run. `unreachable`: they are stalled or cut off; of a split, these are the smaller side.
- * `unsettled`: they are new, or all clocks were put forward. It lasts until all running nodes agree on the members again.
+ * `unsettled`: they are new, the app's hook is slow, or all clocks were put forward. It lasts until all running nodes agree on the members again.
  */
 export interface Outage {
   readonly kind: 'down' | 'unreachable' | 'unsettled';
