@@ -161,7 +161,9 @@ class StartReporter {
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
     printLine(`  add one   halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${sharedFlagsOf(options)}`);
-    printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}`);
+    const credential =
+      options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : usesTokens(options) ? ' --token YOUR_TOKEN' : '';
+    printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}${credential}`);
     if (options.apiKey.length === 0 && usesTokens(options))
       note(
         '/metrics and halod drain need an API key, which this node does not have (--api-key); use SIGTERM to drain it',

@@ -298,6 +298,7 @@ export class Node extends AppCalls {
         this.#log(event.type, describeEvent(event));
         if (event.type === 'member') setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
+      onRefusal: (user, error) => this.#context.mistakes.onRefusal(user, error),
       log: (topic, text) => this.#log(topic, text),
       warn: (text) => this.#warnings.warn(text),
     };

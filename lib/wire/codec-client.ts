@@ -41,6 +41,10 @@ export function readJsonFrame(frame: Buffer | string, handler: MessageHandler): 
 /** Returns the data of a message to publish. JSON and MessagePack each have their own. */
 type DataOf = (item: Fields) => Data;
 
+/** Both look for misspelled names, and may throw a HalodError. */
+type CheckNames = (kind: string, names: readonly string[], known: readonly string[]) => void;
+type CheckFields = (names: readonly string[]) => void;
+
 /** Checks a decoded frame, which is one message or a list of them. */
 export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandler): void {
   if (!Array.isArray(value)) return readMessage(value, dataOf, handler);
@@ -49,11 +53,11 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
 }
 
 /** @throws HalodError if the message is not valid for any channel */
-function toEachChannel({ channels, ...message }: Fields): PublishCall {
+function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
   if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
   checkMessageCount(channels.length);
-  const item = tryItem({ ...message, channel: '' }, jsonDataOf, ITEM_FIELDS);
+  const item = tryItem({ ...message, channel: '' }, jsonDataOf, checkFields);
   if (item.error !== undefined) throw item.error;
   // the core checks the names, and refuses any that is not a string
   const items = channels.map((channel) => ({ ...item, channel: channel as string }));
@@ -61,20 +65,21 @@ function toEachChannel({ channels, ...message }: Fields): PublishCall {
 }
 
 /** @throws HalodError if the body as a whole cannot be read */
-export function readPublishBody(text: string): PublishCall {
+export function readPublishBody(text: string, checkNames: CheckNames = checkForTypos): PublishCall {
+  const checkFields: CheckFields = (names) => checkNames('field', names, ITEM_FIELDS);
   const value = parseMessages(text);
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
-  if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value);
+  if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value, checkFields);
   if (value['messages'] === undefined) {
     // a body without a channel may be a list whose name is misspelt
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
-    return { single: true, items: [tryItem(value, jsonDataOf, fields)] };
+    return { single: true, items: [tryItem(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
   }
   // if one of these were ignored, the messages would be stored in another way than their sender wanted
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
-  return { single: false, items: messages.map((item) => tryItem(item, jsonDataOf, ITEM_FIELDS)) };
+  return { single: false, items: messages.map((item) => tryItem(item, jsonDataOf, checkFields)) };
 }
 
 function jsonDataOf({ data, encoding }: Fields): Data {
@@ -173,10 +178,10 @@ const ITEM_FIELDS = [
   ...KEY_FIELDS,
 ];
 
-/** Reads a message to publish. If it is not valid, the result has an `error`. `fields`: to find typos. */
-function tryItem(item: unknown, dataOf: DataOf, fields?: readonly string[]): PublishItem {
+/** Reads a message to publish. If it is not valid, the result has an `error`. */
+function tryItem(item: unknown, dataOf: DataOf, checkFields?: CheckFields): PublishItem {
   try {
-    if (fields !== undefined && isObject(item)) checkForTypos('field', Object.keys(item), fields);
+    if (isObject(item)) checkFields?.(Object.keys(item));
     return readItem(item, dataOf);
   } catch (error) {
     if (error instanceof HalodError) return { channel: '', data: '', error };

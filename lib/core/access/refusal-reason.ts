@@ -1,16 +1,28 @@
 /** Says in words why a client may not read a channel or publish to it. It tells the client nothing about other users. */
+import { HalodError } from '../../wire/errors.js';
 import { isForApps, isOfSource, mayPublish, maySubscribe } from '../session/grants.js';
 import type { Action, Grants } from '../session/types.js';
 
 /** A token may have hundreds of patterns. */
 const PATTERNS_SHOWN = 5;
 
+interface Client {
+  readonly user: string;
+  readonly grants: Grants;
+}
+
+/** The error for a client that may not publish to a channel, which it may still be allowed to read. */
+export function publishForbidden(client: Client, channel: string): HalodError {
+  const name = JSON.stringify(channel);
+  const message =
+    client.user === '' && client.grants.publish.length === 0
+      ? `an anonymous client may not publish to ${name}; identify it with authenticate or a token, or allow it with authorize`
+      : `this client may not publish to ${name}: ${whyRefused(client, 'publish', channel)}`;
+  return new HalodError('forbidden', message);
+}
+
 /** Call it only for an action that is refused. */
-export function whyRefused(
-  { user, grants }: { readonly user: string; readonly grants: Grants },
-  action: Action,
-  channel: string,
-): string {
+export function whyRefused({ user, grants }: Client, action: Action, channel: string): string {
   if (isOfSource(channel)) return 'only the nodes use it';
   const patterns = grants[action];
   const hasToken = grants.issuedAt !== undefined;

@@ -59,15 +59,6 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
   return checkUser(as);
 }
 
-/** The error for a client that may not publish to a channel, which it may still be allowed to read. */
-export function publishForbidden(user: string, { publish }: Grants): HalodError {
-  const message =
-    user === '' && publish.length === 0
-      ? 'an anonymous client may not publish; identify it with authenticate or a token, or allow it with authorize'
-      : 'this client may not publish to this channel';
-  return new HalodError('forbidden', message);
-}
-
 /** Only an app may end a channel, because that closes it for everyone. @throws HalodError `forbidden` */
 export function checkMayEnd({ kind }: PublishItem, { isApp }: Grants): void {
   if (isEnd(kind) && !isApp) throw new HalodError('forbidden', 'only an app, with the API key, may end a channel');

@@ -132,8 +132,9 @@ export class LongPoll<M> implements SessionSink {
       limit,
       (result) => {
         if (!result.ok) return this.finish(result.error);
-        const isAllowed = this.#ports.core.permissions.maySubscribe(this.#request, channel);
-        if (!isAllowed) return this.finish(plainError('forbidden').toBody());
+        const { permissions } = this.#ports.core;
+        if (!permissions.maySubscribe(this.#request, channel))
+          return this.finish(permissions.refuseReading(this.#request, channel).toBody());
         this.#addMissed(channel, result.value);
         this.#catchUp(index + 1);
       },

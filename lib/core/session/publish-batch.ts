@@ -3,9 +3,10 @@ import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
+import { publishForbidden } from '../access/refusal-reason.js';
 import type { Work } from '../slices.js';
 import type { AppendRequest, AppendResult } from '../types.js';
-import { checkMayEnd, publishForbidden, senderOf } from './grants.js';
+import { checkMayEnd, senderOf } from './grants.js';
 import type { Grants } from './types.js';
 
 export interface BatchPorts {
@@ -58,7 +59,7 @@ class Batch {
       if (item.error !== undefined) throw item.error;
       checkChannel(item.channel);
       if (item.id !== undefined) checkId(item.id);
-      if (!ports.mayPublish(item.channel)) throw publishForbidden(ports.user, ports.grants);
+      if (!ports.mayPublish(item.channel)) throw publishForbidden(ports, item.channel);
       checkMayEnd(item, ports.grants);
       const user = senderOf(item, ports.user, ports.grants);
       ports.publish(requestOf(item, user, ports, now, this.#doneOf(index, item.channel)), now);

@@ -209,7 +209,7 @@ export class Session {
     for (const { channel } of this.readers()) {
       if (this.#ports.permissions.maySubscribe(this, channel)) continue;
       this.#endSubscription(channel);
-      this.send({ type: 'error', channel, error: plainError('forbidden').toBody() });
+      this.send({ type: 'error', channel, error: this.#ports.permissions.refuseReading(this, channel).toBody() });
     }
   }
 
@@ -266,7 +266,8 @@ export class Session {
   /** @throws HalodError `bad-channel`, `forbidden` */
   #checkMayRead(channel: string): void {
     checkChannel(channel);
-    if (!this.#ports.permissions.maySubscribe(this, channel)) throw plainError('forbidden');
+    const { permissions } = this.#ports;
+    if (!permissions.maySubscribe(this, channel)) throw permissions.refuseReading(this, channel);
   }
 
   /** Answers the message with an error. */
@@ -287,7 +288,8 @@ export class Session {
     } else {
       this.#readers ??= new Map();
       if (this.#readers.size >= this.#ports.channelsMax) {
-        throw new HalodError('too-many', `a connection may read at most ${this.#ports.channelsMax} channels`);
+        const why = `a connection may read at most ${this.#ports.channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)}`;
+        throw this.#ports.permissions.refuseReading(this, channel, new HalodError('too-many', why));
       }
       this.#readers.set(channel, reader);
     }
@@ -344,7 +346,8 @@ export class Session {
     const answer: ResultCallback<HistoryResult> = (result) => {
       if (isGone()) return;
       if (this.sink.isInDebt === true) return this.refuse(m, rateError());
-      if (!this.#ports.permissions.maySubscribe(this, channel)) return this.refuse(m, plainError('forbidden'));
+      const { permissions } = this.#ports;
+      if (!permissions.maySubscribe(this, channel)) return this.refuse(m, permissions.refuseReading(this, channel));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
       this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
     };

@@ -1,8 +1,9 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
 
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
+import { publishForbidden } from '../../core/access/refusal-reason.js';
 import { matches } from '../../core/pattern.js';
-import { checkMayEnd, publishForbidden, senderOf } from '../../core/session/grants.js';
+import { checkMayEnd, senderOf } from '../../core/session/grants.js';
 import type { Grants } from '../../core/session/types.js';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import { encodeBase64 } from '../../wire/base64.js';
@@ -95,7 +96,7 @@ export class PublishHook {
         checkChannel(item.channel);
         if (item.id !== undefined) checkId(item.id);
         // the core refuses these, so the app must not act on them
-        if (!mayPublish(item.channel)) throw publishForbidden(sender.user, sender.grants);
+        if (!mayPublish(item.channel)) throw publishForbidden(sender, item.channel);
         checkMayEnd(item, sender.grants);
         const user = senderOf(item, sender.user, sender.grants);
         if ((item.seq ?? 0) > (holes.get(sequence) ?? Number.POSITIVE_INFINITY)) throw plainError('order');

@@ -147,7 +147,7 @@ class FastConnection {
     if (this.state === 'ended') return;
     // if the process was suspended for long, the request may be too old to handle
     if (context.wasStalled()) return void this.socket.destroy();
-    const call = tryRead(joined(chunks).subarray(bodyStart));
+    const call = tryRead(joined(chunks).subarray(bodyStart), context);
     if (call === null) return this.#handOver();
     this.#arriving = null;
     context.stats.httpRequests++;
@@ -221,9 +221,9 @@ class FastConnection {
   };
 }
 
-function tryRead(body: Buffer): PublishCall | null {
+function tryRead(body: Buffer, { mistakes }: NodeContext): PublishCall | null {
   try {
-    return readPublishBody(bodyText(body));
+    return readPublishBody(bodyText(body), mistakes.checkNames);
   } catch {
     return null;
   }

@@ -24,7 +24,7 @@ export async function publish(
   response: ServerResponse,
   context: NodeContext,
 ): Promise<void> {
-  const { single, items, repeatedBytes = 0 } = readPublishBody(body);
+  const { single, items, repeatedBytes = 0 } = readPublishBody(body, context.mistakes.checkNames);
   // many requests may have been admitted before the first body was read, so check again, without this request's own charge
   const bytes = announcedBytes(response.req) || Buffer.byteLength(body);
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');

@@ -112,9 +112,7 @@ function parseReadRequest(reader: Reader, after: After, { core }: NodeContext): 
   if (access.user !== '') channels.push(`@${access.user}`);
   if (channels.length === 0) throw new HalodError('bad-channel', 'a channel, a user or a token is missing');
   for (const channel of channels) {
-    if (!core.permissions.maySubscribe(access, channel)) {
-      throw new HalodError('forbidden', `this client may not read ${JSON.stringify(channel)}`);
-    }
+    if (!core.permissions.maySubscribe(access, channel)) throw core.permissions.refuseReading(access, channel);
   }
   const positions = new StreamPositions(channels);
   if (body !== undefined) {
