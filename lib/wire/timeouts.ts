@@ -55,6 +55,8 @@ export const TIMEOUTS = {
   /** How long a node holds a poll while there are no messages, by default and at most. */
   pollWaitMs: 25_000,
   pollWaitMaxMs: 60_000,
+  /** If reading its missed messages takes longer than this, the user of a poll is made present meanwhile. */
+  pollAbsenceMs: 250,
   /** The pause between the polls of a client that may not keep a request open. */
   pollPauseMs: 600,
   /** A client gives up a stream or poll that has been silent for this long, even if its pings are answered. */

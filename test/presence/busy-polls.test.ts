@@ -28,7 +28,7 @@ function poll(cluster: TestCluster, node: TestNode, user: string, positions: Str
       requestFlush: () => {
         node.needsFlush = true;
       },
-      setTimer: waits,
+      setTimer: (ms) => ms === TIMEOUTS.pollAbsenceMs || waits(),
       finishSoon: waits,
       onFinished: (error) => void outcomes.push(error),
     },

@@ -13,7 +13,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ClientAccess } from '../access/revocations.js';
-import type { HistoryResult } from '../api.js';
+import type { HistoryResult, ResultCallback } from '../api.js';
 import type { Core } from '../node.js';
 import { NewestValues } from './newest-values.js';
 import type { Session } from './session.js';
@@ -58,6 +58,9 @@ export interface LongPollPorts<M> {
   onFinished(error: ErrorBody | null): void;
 }
 
+/** The first reads of a poll with several channels ask for about this many messages together, because these may all be large. */
+const FIRST_READS_MESSAGES = 64;
+
 export class LongPoll<M> implements SessionSink {
   readonly messages: M[] = [];
   readonly gaps: LongPollGap[] = [];
@@ -79,6 +82,7 @@ export class LongPoll<M> implements SessionSink {
   #isDue = false;
   /** The wait is over, and the timer now limits the wait for missing positions. */
   #isLate = false;
+  #isCatchingUp = false;
   #isFinishing = false;
   #isFinished = false;
 
@@ -91,7 +95,7 @@ export class LongPoll<M> implements SessionSink {
     const { positions, after, starts, hasMismatchedPosition } = this.#request;
     if (hasMismatchedPosition) for (const channel of positions.channels) this.gaps.push({ channel, reason: 'unknown' });
     if ((after === 'now' && starts === undefined) || hasMismatchedPosition) this.#open();
-    else this.#catchUp(0);
+    else this.#catchUp();
   }
 
   /** The HTTP body, from messages that are already JSON. */
@@ -117,35 +121,57 @@ export class LongPoll<M> implements SessionSink {
     return this.messages.length > 0 || this.gaps.length > 0;
   }
 
-  #catchUp(index: number): void {
+  /** Reads a little of all channels at once. Those that have more are read again, and share the room that is left. */
+  #catchUp(): void {
+    const { channels } = this.#request.positions;
+    const results = new Map<string, HistoryResult>();
+    const addAll = (): void => {
+      for (const channel of channels) this.#addMissed(channel, results.get(channel)!);
+      this.#onCaughtUp();
+    };
+    const few = Math.max(2, Math.floor(FIRST_READS_MESSAGES / channels.length));
+    const limit = channels.length === 1 ? LIMITS.pollMessagesMax : few;
+    this.#isCatchingUp = true;
+    this.#read(channels, limit, results, () => {
+      const busy = channels.filter((channel) => results.get(channel)!.entries.length >= limit);
+      const entries = [...results.values()].flatMap((result) => result.entries);
+      const more = Math.floor((LIMITS.pollMessagesMax - entries.length) / busy.length);
+      const hasRoom = more > 0 && entries.reduce((bytes, { data }) => bytes + data.length, 0) < LIMITS.pollBytesMax;
+      if (busy.length > 0 && hasRoom) this.#read(busy, limit + more, results, addAll);
+      else addAll();
+    });
+    if (this.#isCatchingUp && !this.#isFinished && !this.#isHidden) this.#ports.setTimer(TIMEOUTS.pollAbsenceMs);
+  }
+
+  /** Calls `then` once `results` has these channels, unless the poll has ended meanwhile. */
+  #read(channels: readonly string[], limit: number, results: Map<string, HistoryResult>, then: () => void): void {
     const { positions, after, starts } = this.#request;
-    const channel = positions.channels[index];
-    if (this.#isFinished) return;
-    if (channel === undefined) return this.#onCaughtUp();
-    const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
-    // even if the answer is full, one message of each channel, so that a busy channel does not hold up the others
-    const isFull = this.#missedBytes >= LIMITS.pollBytesMax;
-    const limit = isFull ? 1 : Math.max(1, LIMITS.pollMessagesMax - this.messages.length);
-    this.#ports.core.history(
-      channel,
-      from,
-      limit,
-      (result) => {
+    const { core, now, requestFlush } = this.#ports;
+    let unanswered = channels.length;
+    for (const channel of channels) {
+      const from = starts?.get(channel) ?? (isStartWord(after) ? after : positions.positionOf(channel)!);
+      const onResult: ResultCallback<HistoryResult> = (result) => {
+        if (this.#isFinished) return;
         if (!result.ok) return this.finish(result.error);
-        const { permissions } = this.#ports.core;
-        if (!permissions.maySubscribe(this.#request, channel))
-          return this.finish(permissions.refuseReading(this.#request, channel).toBody());
-        this.#addMissed(channel, result.value);
-        this.#catchUp(index + 1);
-      },
-      this.#ports.now(),
-      { isCatchingUp: true },
-    );
-    this.#ports.requestFlush();
+        results.set(channel, result.value);
+        if (--unanswered > 0) return;
+        const refused = positions.channels.find((each) => !core.permissions.maySubscribe(this.#request, each));
+        if (refused === undefined) then();
+        else this.finish(core.permissions.refuseReading(this.#request, refused).toBody());
+      };
+      core.history(channel, from, limit, onResult, now(), { isCatchingUp: true });
+    }
+    requestFlush();
+  }
+
+  /** Keeps the user present while the reads are slow, with a session whose messages are dropped. */
+  #holdPresence(): void {
+    this.#openSession({ entry() {}, send() {}, close() {} }, true);
   }
 
   #onCaughtUp(): void {
     const { waitMs, presence, directUrlOf } = this.#request;
+    this.#isCatchingUp = false;
     if (waitMs === 0) return this.finish(null);
     // members and the addresses of other nodes only come through a session
     if (this.#hasMissed && !presence?.size && directUrlOf === undefined) this.finish(null);
@@ -168,15 +194,26 @@ export class LongPoll<M> implements SessionSink {
 
   // new messages
 
+  /** A poll that does not wait should not make the user appear in presence. */
+  get #isHidden(): boolean {
+    return this.#request.waitMs === 0 && !this.#request.presence?.size;
+  }
+
   #open(): void {
-    const { user, address = '', grants, firstConnectedAt, info = '', positions, waitMs } = this.#request;
+    this.#isDue = this.#hasMissed;
+    if (!this.#isFinished) this.#ports.setTimer(this.#request.waitMs);
+    this.#openSession(this, this.#isFinished);
+  }
+
+  /** `onlyForPresence`: the session need not deliver anything. */
+  #openSession(sink: SessionSink, onlyForPresence: boolean): void {
+    const { user, address = '', grants, firstConnectedAt, info = '', positions } = this.#request;
     const { core, now } = this.#ports;
     const startOf = (channel: string): After =>
-      this.#isFinished ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
-    this.#isDue = this.#hasMissed;
-    if (!this.#isFinished) this.#ports.setTimer(waitMs);
+      onlyForPresence ? 'now' : (positions.positionOf(channel) ?? this.#request.after);
+    this.#session?.onClosed(now(), true);
     this.#session = core.openSession(
-      this,
+      sink,
       {
         user,
         address,
@@ -184,12 +221,11 @@ export class LongPoll<M> implements SessionSink {
         firstConnectedAt,
         info,
         relay: true,
-        isAnswered: this.#isFinished,
+        isAnswered: onlyForPresence,
         // a session that must be relayed never moves, but this makes it get `next`
         movable: this.#request.directUrlOf !== undefined,
         directUrlOf: this.#request.directUrlOf,
-        // a poll that does not wait should not make the user appear in presence
-        hidden: waitMs === 0 && !this.#request.presence?.size,
+        hidden: this.#isHidden,
         ...(user === '' ? {} : { after: startOf(`@${user}`) }),
       },
       now(),
@@ -292,6 +328,7 @@ export class LongPoll<M> implements SessionSink {
   /** The time given to `setTimer` is over. */
   onTimer(): void {
     if (this.#isFinished) return;
+    if (this.#isCatchingUp) return this.#holdPresence();
     if (this.#request.positions.isComplete) return this.finish(null);
     if (this.#isLate) return this.finish(plainError('timeout').toBody());
     this.#isLate = true;

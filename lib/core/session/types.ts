@@ -66,7 +66,7 @@ export interface SessionRequest {
   readonly info?: string;
   /** The reader does not appear in presence: it is the app itself on an embedded node, or a poll that does not wait. */
   readonly hidden?: boolean;
-  /** The client has its answer, and the session only keeps it present. It is never queued or refused, because it ends in this turn. */
+  /** The session only keeps the user of a long-poll present. It is never queued or refused, because it soon ends. */
   readonly isAnswered?: boolean;
   /** This node must serve the client, whatever the table says. */
   readonly relay: boolean;
