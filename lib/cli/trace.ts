@@ -3,6 +3,7 @@
  * long each node took to deliver the message, measured only with the clock of this process.
  */
 
+import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, connect } from '../client/index.js';
 import type { ChannelLocation } from '../core/api.js';
 import { isLive } from '../core/membership/types.js';
@@ -84,7 +85,14 @@ async function openReaders(
     });
     return { url, role: id === location.owner.id ? 'owner' : copies.has(id) ? 'copy' : 'other', client, arrivals };
   });
-  await Promise.all(readers.map(({ client }) => client.ready()));
+  // a node that cannot be read at is shown as "not delivered"
+  const ready = Promise.all(readers.map(({ client }) => client.ready()));
+  try {
+    await Promise.race([ready, pause(DELIVERY_TIMEOUT_MS, undefined, { ref: false })]);
+  } catch (error) {
+    await Promise.all(readers.map(({ client }) => client.close()));
+    throw error;
+  }
   return readers;
 }
 

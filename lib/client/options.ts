@@ -30,8 +30,9 @@ export interface ClientOptions {
   /** The result of `exportState` in an earlier process. */
   readonly state?: ExportedState | undefined;
   /**
-   * How long a publish is retried before it fails. Default 30 s. Use at most a few minutes, because nodes later forget which
-   * messages they have had, and then refuse a retry, or store a message with an `id` twice.
+   * How long a publish is retried before it fails. The default of 30 s is extended while earlier messages are being stored.
+   * Use at most a few minutes, because nodes later forget which messages they have had, and then refuse a retry, or store a
+   * message with an `id` twice.
    */
   readonly publishDeadlineMs?: number | undefined;
   /** The wait before the client connects again is random × min(cap, base × 2^tries). Defaults: 200 ms and 10 s. */

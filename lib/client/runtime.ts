@@ -72,7 +72,8 @@ export class Runtime {
     clearTimeout(this.#timer);
     this.#timerAt = at;
     const delayMs = Math.min(TIMER_MS_MAX, Math.max(0, Math.ceil(at - performance.now())));
-    this.#timer = setTimeout(() => this.#wake(), delayMs);
+    // after a pause of this process, what has arrived meanwhile is read first, so that the node does not seem silent
+    this.#timer = setTimeout(() => afterTurn(() => this.#wake()), delayMs);
   }
 
   /** Stops the timers, once the core is closed. */

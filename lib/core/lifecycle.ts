@@ -40,7 +40,12 @@ export interface LifecyclePorts {
   /** The last attempt to connect to this peer showed that it is not at its address. */
   isRefusing(peer: NodeId): boolean;
   /** The next owners must be sent who is present in their channels, or the app would hear of those users again. */
-  readonly presence: { readonly isPreparingNextOwners: boolean; readonly hasBacklog: boolean };
+  readonly presence: {
+    readonly isPreparingNextOwners: boolean;
+    readonly hasBacklog: boolean;
+    readonly oldestEventTime: number;
+  };
+  wallNow(): number;
   /** Announces to the cluster that this node is now in this state. */
   announce(state: 'alive' | 'draining' | 'left', now: number): void;
   sessionCount(): number;
@@ -68,6 +73,8 @@ export class Lifecycle {
   #drainBeganAt = 0;
   #drainDeadline = 0;
   #hasWarnedOfWaiting = false;
+  /** `upTo` and `oldest` are times of presence events. `takenAt`: when the app last accepted the oldest. */
+  #owed: { readonly upTo: number; oldest: number; takenAt: number } | undefined;
   #leftAt = 0;
   #wakeAt = Number.POSITIVE_INFINITY;
 
@@ -159,11 +166,21 @@ export class Lifecycle {
     const mayBeCutOff = this.#mayBeCutOff();
     const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || mayBeCutOff);
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
-    const areMovesDone = this.#moves.isIdle || this.#ports.sessionCount() === 0;
+    const areMovesDone = !this.#moves.isUnderWay(now) || this.#ports.sessionCount() === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
     if (!(isCopied && areMovesDone && !this.#ports.presence.isPreparingNextOwners) && now < this.#drainDeadline) return;
+    if (this.#owesEvents(now)) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
+  }
+
+  /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
+  #owesEvents(now: number): boolean {
+    const oldest = this.#ports.presence.oldestEventTime;
+    this.#owed ??= { upTo: this.#ports.wallNow(), oldest, takenAt: now };
+    if (oldest !== this.#owed.oldest) Object.assign(this.#owed, { oldest, takenAt: now });
+    const deadline = Math.min(this.#owed.takenAt + TIMEOUTS.appAnswerMs, this.#drainBeganAt + this.#drainTimeoutMs);
+    return oldest <= this.#owed.upTo && now < deadline;
   }
 
   #warnOfWaiting({ entriesLeft }: Unconfirmed, now: number): void {

@@ -122,6 +122,10 @@ export class Core {
     return this.#parts.sessions;
   }
 
+  get sessionMoves(): Parts['sessionMoves'] {
+    return this.#parts.sessionMoves;
+  }
+
   get balance(): Parts['balance'] {
     return this.#parts.balance;
   }

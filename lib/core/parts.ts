@@ -435,6 +435,7 @@ export class Parts {
         isAdopted: () => this.#core.isTableShared(),
         isRefusing: (peer) => this.network.isRefusing(peer),
         presence: this.presence,
+        wallNow: () => this.#ports.wallNow(),
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,
         closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),

@@ -7,6 +7,7 @@ import type { Entry } from '../wire/entry.js';
 import type { AppGate } from './auth/app-gate.js';
 import type { Authenticator } from './auth/authenticator.js';
 import type { Origins } from './auth/origin.js';
+import type { PublishChecks } from './auth/publish-checks.js';
 import type { PublishHook } from './auth/publish-hook.js';
 import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
@@ -29,6 +30,7 @@ export interface NodeContext {
   readonly authenticator: Authenticator;
   readonly gate: AppGate;
   readonly publishHook: PublishHook;
+  readonly publishChecks: PublishChecks;
   /** Learns which messages to their own channels users have taken: see app/unreached.ts. */
   readonly unreached: { watches(channel: string): boolean; onTaken(user: string, entry: Entry): void };
   readonly revoker: Revoker;

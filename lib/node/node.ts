@@ -16,6 +16,7 @@ import { AppCalls } from './app/calls.js';
 import { Unreached } from './app/unreached.js';
 import { Webhooks } from './app/webhooks.js';
 import { AccessControl } from './auth/access-control.js';
+import { PublishChecks } from './auth/publish-checks.js';
 import { Boundary, describeError } from './boundary.js';
 import { linkSecrets, localNode } from './core-options.js';
 import { DirectUrls } from './direct-urls.js';
@@ -75,6 +76,7 @@ export class Node extends AppCalls {
   readonly #warnings: Warnings;
   readonly #accessControl: AccessControl;
   readonly #unreached: Unreached;
+  readonly #webhooks: Webhooks | undefined;
   readonly #starter: Starter;
   readonly #isWorker: boolean;
   #identity!: Identity;
@@ -93,6 +95,8 @@ export class Node extends AppCalls {
   #hasStartedOver = false;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
+  /** When the node began to stop in order, so that it still sends what it owes the app. */
+  #closingSince: number | null = null;
   #mayEndDrain: Promise<void> | null = null;
   readonly #onFreed: (() => void)[] = [];
   #stopping: Promise<void> | null = null;
@@ -133,6 +137,7 @@ export class Node extends AppCalls {
     // Node loads `fetch` with its first use, which would stop a serving node for about 50 ms
     if (options.eventsUrl + options.authUrl + options.publishUrl !== '') new Headers();
     const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(this, options, () => this.#context);
+    this.#webhooks = webhooks;
     this.#unreached = new Unreached(this, () => this.#context, webhooks?.sendUnreached.bind(webhooks));
   }
 
@@ -229,8 +234,12 @@ export class Node extends AppCalls {
   async close({ drain = true }: CloseOptions = {}): Promise<void> {
     const state = (this.#core as Core | undefined)?.state;
     if (drain && (state === 'serving' || state === 'draining') && this.#hasPeers()) return this.drain();
+    if (!drain) this.#closingSince = null;
     // a lone node has no peer to hand over to, and only answers the publishes that have arrived
-    if (drain && state === 'serving') await this.#listeners.finishRequests();
+    if (drain && state === 'serving') {
+      this.#closingSince ??= performance.now();
+      await this.#listeners.finishRequests();
+    }
     return this.#stop();
   }
 
@@ -361,6 +370,7 @@ export class Node extends AppCalls {
         return node.#sources;
       },
       ...this.#accessControl.contextParts(this.#identity),
+      publishChecks: new PublishChecks(() => this.#context),
       unreached: this.#unreached,
       options: this.options,
       url: this.#url,
@@ -412,6 +422,7 @@ export class Node extends AppCalls {
 
   async #drainNow(): Promise<void> {
     if (this.state === 'starting') return this.#stop();
+    this.#closingSince ??= performance.now();
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();
     this.#core.drain(this.#scheduler.now());
@@ -439,6 +450,9 @@ export class Node extends AppCalls {
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
     await this.#disk?.close();
+    this.#unreached.reportAll();
+    if (this.#closingSince !== null)
+      await this.#webhooks?.finish(this.#closingSince + this.options.drainTimeoutMs + TIMEOUTS.lastWebhooksMs);
     for (const report of this.#onFreed) report();
     if (wasDrained) await this.#listeners.close();
     this.#pinger.stop();

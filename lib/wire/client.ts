@@ -58,8 +58,11 @@ export interface PresentMember {
 }
 
 export type ClientMessage =
-  /** The first message, unless the URL's query replaces it. `after` is for the user's own channel, `@user`. */
-  | { type: 'connect'; user?: string; token?: string; relay?: boolean; after?: After }
+  /**
+   * The first message, unless the URL's query replaces it. `after` is for the user's own channel, `@user`. With `heartbeats`,
+   * the node sends `pong` whenever it has been silent for some seconds.
+   */
+  | { type: 'connect'; user?: string; token?: string; relay?: boolean; after?: After; heartbeats?: boolean }
   | { type: 'subscribe'; channel: string; after?: After; presence?: PresenceRequest }
   /** Sets the client's presence state in a channel that it reads. */
   | { type: 'state'; channel: string; state: unknown }

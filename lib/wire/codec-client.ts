@@ -117,6 +117,7 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
         ...optionalText(value, 'user', LIMITS.userBytesMax),
         ...optionalText(value, 'token', LIMITS.tokenBytesMax),
         ...(value['relay'] === true ? { relay: true } : {}),
+        ...(value['heartbeats'] === true ? { heartbeats: true } : {}),
         ...optionalAfter(value),
       };
     case 'subscribe':

@@ -45,6 +45,8 @@ export const LIMITS = {
   secretsMax: 4,
 
   // what apps decide (`authenticate`, `authorize`, `--auth-url`)
+  /** Channels of one WebSocket, or of one request to publish, about which the app is asked at the same time. */
+  appCallsPerClient: 32,
   /** Unanswered requests to `--auth-url`. */
   authCallsMax: 1_000,
   /** Those of them that ask who a client is, for clients from one IP address. */

@@ -6,6 +6,8 @@ export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
+  /** A numbered message that has waited this long for its turn at the app is answered with `too-many`, and sent again. */
+  appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
   unreachedAfterMs: 5_000,
 
@@ -15,7 +17,7 @@ export const TIMEOUTS = {
   /** The node that has received a publish answers it within this time, once the app has passed it. */
   routeMs: 10_000,
   /** A client sends a publish again if it has no answer after this time. */
-  answerMs: 12_000,
+  answerMs: 13_000,
   /** A client or an app tries a publish for this long. */
   publishDeadlineMs: 30_000,
   /** After a longer stall a node cuts all connections, because a publish that waits in one must not be stored after its deadline. */
@@ -24,8 +26,8 @@ export const TIMEOUTS = {
   idTtlMs: 120_000,
   /** Nodes remember a publisher session for this long after its last message. */
   publisherTtlMs: 900_000,
-  /** After a longer pause, `node.writable` continues under a new publisher name. */
-  writerIdleMs: 60_000,
+  /** After a longer pause, a client or `node.writable` begins a new session. */
+  publisherIdleMs: 300_000,
 
   // a query
   /** A node answers a request for history or presence within this time. */
@@ -46,9 +48,13 @@ export const TIMEOUTS = {
   clientPingMs: 25_000,
   /** It closes the connection of a client that does not answer within this time. */
   clientPongMs: 10_000,
-  /** With unanswered publishes, a client pings a node that has been silent for this long. */
+  /** A node sends something at least this often to a client that asks for heartbeats. */
+  heartbeatMs: 4_000,
+  /** A client pings a node that has been silent for this long. */
+  silenceMs: 5_000,
+  /** The same while a publish is unanswered. */
   suspectMs: 2_000,
-  /** If the node does not answer that ping within this time, the connection counts as lost. */
+  /** If nothing arrives within this time after that ping, the connection counts as lost. */
   suspectGraceMs: 3_000,
 
   // streams and long-polls
@@ -69,10 +75,14 @@ export const TIMEOUTS = {
   // moves and drains
   /** A client that has not moved within this time stays, and is asked again. */
   moveMs: 10_000,
+  /** A leaving node waits this long after it has last asked a client to move, or has seen one do so or try. */
+  leavingMoveMs: 2_000,
   /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,
   /** It lingers up to this much longer if other nodes have not confirmed its entries yet. */
   extraLingerMs: 4_000,
   /** A stopping node waits this long until the requests that it has accepted are answered. */
   lastAnswersMs: 5_000,
+  /** It sends its last webhooks until this long after `--drain-timeout`. */
+  lastWebhooksMs: 9_000,
 } as const;

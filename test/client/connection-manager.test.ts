@@ -22,7 +22,9 @@ test('sends `connect`, and is connected once the node has answered', (t) => {
   const s = new ScriptedClient({ user: 'alice' }).start();
   t.is(s.newestConnection.url, 'http://a');
   s.accept({ user: 'alice' });
-  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [{ type: 'connect', user: 'alice', after: 'now' }]);
+  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [
+    { type: 'connect', heartbeats: true, user: 'alice', after: 'now' },
+  ]);
   t.deepEqual(
     s.states.map(({ state }) => state),
     ['connecting', 'connected'],
@@ -39,7 +41,9 @@ test("`connect` resumes the user's own channel, without a `subscribe`", (t) => {
   s.lose(first);
   s.advance(RECONNECT_MS);
   s.accept({ user: 'alice' });
-  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [{ type: 'connect', user: 'alice', after: `1~${L1}.1` }]);
+  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [
+    { type: 'connect', heartbeats: true, user: 'alice', after: `1~${L1}.1` },
+  ]);
   t.deepEqual(s.takeSent(s.newestConnection, 'subscribe'), []);
   t.deepEqual(s.seen, ['m1']);
 });
@@ -62,7 +66,7 @@ test('a client that is redirected in a circle follows five redirects, and at the
   t.is(s.newestConnection.url, 'http://b', 'the node that redirected it last');
   s.accept({ user: 'alice' });
   t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [
-    { type: 'connect', user: 'alice', relay: true, after: 'now' },
+    { type: 'connect', heartbeats: true, user: 'alice', relay: true, after: 'now' },
   ]);
 });
 
@@ -72,7 +76,7 @@ test('a relayed client later looks for its home again, and keeps the relayed con
   const relayed = s.accept({ user: 'alice' });
   s.receive(relayed, { type: 'subscribed', channel: '@alice', position: '1~', recovered: true });
   const latest = s.now + 2 * CLIENT_LIMITS.retryHomeMs;
-  while (s.core.state.state !== 'moving' && s.now < latest) s.advance(100);
+  while (s.core.state.state !== 'moving' && s.now < latest) s.advanceWithHeartbeats(relayed, 100);
   t.is(s.core.state.state, 'moving');
   t.is(relayed.closedWith, undefined);
   s.core.onOpen(s.newestConnection.id, s.now);
@@ -155,19 +159,39 @@ test('abandons a connection that does not open, or whose `connect` gets no answe
   t.is(second.closedWith, CLOSE.timeout);
 });
 
-test('pings a silent node, and leaves it if there is no answer', (t) => {
+test('pings a silent node, and leaves it for another if there is no answer', (t) => {
   const s = new ScriptedClient().start();
-  const connection = s.accept({ pingMs: 25_000 });
-  s.advance(25_000);
+  const connection = s.accept({ url: 'http://served-here', next: ['http://served-here', 'http://b'] });
+  s.advanceWithHeartbeats(connection, 60_000);
+  t.is(s.takeSent(connection, 'ping').length, 0);
+  s.advance(TIMEOUTS.silenceMs);
   t.is(s.takeSent(connection, 'ping').length, 1);
-  s.receive(connection, { type: 'pong' });
-  s.advance(25_000);
-  t.is(s.takeSent(connection, 'ping').length, 1);
-  s.advance(TIMEOUTS.clientPongMs - 1);
+  s.advance(TIMEOUTS.suspectGraceMs - 1);
   t.is(connection.closedWith, undefined);
   s.advance(1);
   t.is(connection.closedWith, CLOSE.timeout);
-  t.is(s.core.state.state, 'connecting');
+  t.is(s.newestConnection.url, 'http://b');
+});
+
+test('a page whose timers fire only once a minute keeps a node that answers its pings', (t) => {
+  const s = new ScriptedClient().start();
+  const connection = s.accept();
+  for (let minute = 0; minute < 3; minute++) {
+    s.now += 60_000;
+    s.core.tick(s.now);
+    s.advance(100);
+    t.is(s.takeSent(connection, 'ping').length, 1);
+    s.receive(connection, { type: 'pong' });
+  }
+  t.is(connection.closedWith, undefined);
+});
+
+test('on a slow network, the answer to a ping may take as long as opening the socket did', (t) => {
+  const s = new ScriptedClient().start();
+  s.advance(4_500);
+  const connection = s.accept();
+  s.advance(TIMEOUTS.silenceMs + 4_499);
+  t.is(connection.closedWith, undefined);
 });
 
 test('leaves a silent node sooner while a publish waits for its answer', (t) => {
@@ -295,7 +319,7 @@ test('asks for a new token when its token is refused, and gives up after several
   t.is(s.tokensRequested, 1);
   s.core.setToken('t1', s.now);
   s.accept({ user: 'alice' });
-  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [{ type: 'connect', token: 't1' }]);
+  t.deepEqual(s.takeSent(s.newestConnection, 'connect'), [{ type: 'connect', heartbeats: true, token: 't1' }]);
   s.lose(s.newestConnection, CLOSE.unauthorized);
   t.is(s.tokensRequested, 2);
   s.core.setToken('t2', s.now);
@@ -337,8 +361,7 @@ test('if the app has no new token, a client that is already reconnecting does no
   s.advance(RECONNECT_MS);
   t.is(s.connections.length, 2);
   s.core.tokenFailed('not logged in', s.now);
-  s.accept();
-  s.advance(10_000);
+  s.advanceWithHeartbeats(s.accept(), 10_000);
   t.is(s.connections.length, 2);
   t.is(s.core.state.state, 'connected');
 });

@@ -125,7 +125,7 @@ test('a doubted connection that answers is kept', (t) => {
   s.core.manager.check(false, s.now);
   s.advance(100);
   s.receive(s.newestConnection, { type: 'pong' });
-  s.advance(20_000);
+  s.advanceWithHeartbeats(s.newestConnection, 20_000);
   t.is(s.connections.length, 1);
 });
 

@@ -237,6 +237,84 @@ test('if a message is refused after an unanswered attempt, it ends as unknown, a
   for (const { outcome } of results) t.like(outcome, { error: { code: 'unknown' } });
 });
 
+for (const [code, reported] of [
+  ['exists', 'exists'],
+  ['deleted', 'deleted'],
+  ['refused', 'refused'],
+  // an owner that was cut off may still have the first attempt
+  ['keys-full', 'unknown'],
+  ['ended', 'unknown'],
+] as const) {
+  test(`after an unanswered attempt, \`${code}\` is reported as \`${reported}\``, (t) => {
+    const { s, connection } = connected();
+    const result = s.publish('a', '1');
+    takeFrames(s);
+    answer(s, reconnect(s, connection), takeFrames(s)[0]!, () => refused(code));
+    t.like(result.outcome, { error: { code: reported } });
+  });
+}
+
+for (const code of ['too-many', 'draining'] as const) {
+  test(`an attempt that ended with \`${code}\` does not hide a later refusal`, (t) => {
+    const { s, connection } = connected();
+    const result = s.publish('a', '1');
+    answer(s, connection, takeFrames(s)[0]!, () => refused(code));
+    s.advance(100);
+    answer(s, connection, takeFrames(s)[0]!, () => refused('keys-full'));
+    t.like(result.outcome, { error: { code: 'keys-full' } });
+  });
+}
+
+/** Publishes to these channels at a node that stores one message a second. Returns the codes of the failures. */
+function failuresAtSlowNode(channels: readonly string[], publishDeadlineMs?: number): string[] {
+  const s = new ScriptedClient({ publishDeadlineMs }).start();
+  const connection = s.accept();
+  const results = channels.map((channel) => s.publish(channel, '1'));
+  while (results.some(({ outcome }) => outcome === undefined)) {
+    const frames = takeFrames(s);
+    s.advanceWithHeartbeats(connection, 1_000);
+    const first = frames[0]?.messages[0];
+    for (const frame of frames)
+      answer(s, connection, frame, (item) => (item === first ? stored(item) : refused('too-many')));
+  }
+  return results.flatMap(({ outcome }) => ('error' in outcome! ? [outcome.error.code] : []));
+}
+
+test('a backlog that is being stored does not miss the default deadline, in one channel or in many', (t) => {
+  t.deepEqual(failuresAtSlowNode(Array(100).fill('a')), []);
+  t.deepEqual(failuresAtSlowNode(Array.from({ length: 100 }, (_, i) => `c${i}`)), []);
+});
+
+test('a deadline that the application has set is not extended', (t) => {
+  t.true(failuresAtSlowNode(Array(100).fill('a'), 30_000).length >= 70);
+});
+
+test('successes in other channels do not extend the deadline of a channel that fails', (t) => {
+  const { s, connection } = connected();
+  const result = s.publish('down', '1');
+  for (let ms = 0; ms < PAST_DEADLINE_MS; ms += 500) {
+    s.publish('up', '1');
+    for (const frame of takeFrames(s))
+      answer(s, connection, frame, (item) => (item.channel === 'up' ? stored(item) : refused('copies')));
+    s.advance(500);
+  }
+  t.like(result.outcome, { error: { code: 'unknown' } });
+});
+
+test('after a long pause, a publish begins a new session', (t) => {
+  const { s, connection } = connected();
+  const seqs = [0, TIMEOUTS.publisherIdleMs - 1, TIMEOUTS.publisherIdleMs - 1, TIMEOUTS.publisherIdleMs + 1].flatMap(
+    (ms) => {
+      s.advanceWithHeartbeats(connection, ms);
+      s.publish('a', '1');
+      const [frame] = takeFrames(s);
+      answer(s, connection, frame!, stored);
+      return seqsOf(frame!);
+    },
+  );
+  t.deepEqual(seqs, [1, 2, 3, 1]);
+});
+
 test('if the nodes forgot an idle publisher, its next publish starts a new session without an error', (t) => {
   const { s, connection } = connected();
   s.publish('a', '1');

@@ -21,6 +21,7 @@ import type {
 } from '../../lib/wire/client.js';
 import { CLOSED_ABNORMALLY, type ErrorBody } from '../../lib/wire/errors.js';
 import type { TaggedFields } from '../../lib/wire/tagged-fields.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 
 /** Random numbers that are the same for the same seed (Mulberry32). */
 export function seededRandom(seed: number): ClientRandom {
@@ -192,6 +193,14 @@ export class ScriptedClient implements ClientPorts {
       this.flush();
     }
     this.now = end;
+  }
+
+  /** Lets time pass while the node of this connection is alive. It ends with a heartbeat. */
+  advanceWithHeartbeats(connection: ScriptedConnection, ms: number): void {
+    for (let left = ms; left > 0; left -= TIMEOUTS.heartbeatMs) {
+      this.advance(Math.min(left, TIMEOUTS.heartbeatMs));
+      this.receive(connection, { type: 'pong' });
+    }
   }
 
   publish(channel: string, data: string, id?: string, fields?: TaggedFields): { outcome: PublishOutcome | undefined } {

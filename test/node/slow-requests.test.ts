@@ -50,6 +50,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
     mistakes: new ClientMistakes(stats, () => {}),
     origins: { check: () => {} },
     random: { name: () => 'name' },
+    publishChecks: { isNeeded: () => false },
     publishHook: { appliesTo: () => false },
     core: {
       permissions,

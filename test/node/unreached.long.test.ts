@@ -37,7 +37,7 @@ test('only messages that no connection of their user took on any node are report
   );
 });
 
-test('--events-url gets unreached messages, also those of a node that closes', async (t) => {
+test('--events-url gets unreached messages, all of them before a node has closed', async (t) => {
   const reports: Report[] = [];
   const app = createServer(async (request, response) => {
     reports.push(...(((await json(request)) as { unreached?: Report[] }).unreached ?? []));
@@ -47,8 +47,25 @@ test('--events-url gets unreached messages, also those of a node that closes', a
   t.teardown(() => void app.close().closeAllConnections());
   const eventsUrl = `http://127.0.0.1:${(app.address() as AddressInfo).port}`;
   const node = await startNode(t, { eventsUrl, eventsSecret: 'a secret for events' });
-  for (const data of [1, 2]) await node.publish('@carol', data);
+  // they take several requests
+  const numbers = Array.from({ length: 500 }, (_, n) => n);
+  await Promise.all(numbers.map((n) => node.publish('@carol', n)));
   await node.close();
-  await until(() => reports.length === 2);
-  t.deepEqual(linesOf(reports), ['carol 1', 'carol 2']);
+  t.deepEqual(
+    linesOf(reports),
+    numbers.map((n) => `carol ${n}`),
+  );
+});
+
+test('a node closes although the app is down, and says what it could not send', async (t) => {
+  const app = createServer((_request, response) => response.writeHead(503).end());
+  await new Promise<void>((resolve) => app.listen(0, '127.0.0.1', resolve));
+  t.teardown(() => void app.close().closeAllConnections());
+  const eventsUrl = `http://127.0.0.1:${(app.address() as AddressInfo).port}`;
+  const node = await startNode(t, { eventsUrl, eventsSecret: 'a secret for events' });
+  const warnings: string[] = [];
+  node.on('warning', (text) => warnings.push(text));
+  await node.publish('@carol', 1);
+  await node.close();
+  t.regex(warnings.at(-1)!, /stops with 1 unreached/);
 });

@@ -5,7 +5,6 @@
 
 import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
 import { CLOSE, CLOSED_ABNORMALLY, type ErrorBody, HalodError } from '../../wire/errors.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import { Connection, type ConnectionTarget, errorOfClose, reactionToClose } from './connection.js';
 import { CLIENT_LIMITS, type PublishLimits } from './limits.js';
 import type { ConnectionId, ConnectionOptions, ConnectionPorts } from './ports.js';
@@ -28,7 +27,7 @@ export abstract class BaseCore {
     this.#name = name;
     this.#ports = ports;
     this.token = new Token(options, ports);
-    this.sender = new PublishSender(ports, options.publishDeadlineMs ?? TIMEOUTS.publishDeadlineMs, limits);
+    this.sender = new PublishSender(ports, options.publishDeadlineMs, limits);
   }
 
   abstract start(now: number): void;
@@ -80,7 +79,13 @@ export abstract class BaseCore {
     if (c?.phase !== 'opening') return;
     c.onOpen(now);
     const token = this.token.value;
-    c.send({ type: 'connect', ...this.greeting(c), ...(token && { token }), ...(c.relay && { relay: true }) });
+    c.send({
+      type: 'connect',
+      heartbeats: true,
+      ...this.greeting(c),
+      ...(token && { token }),
+      ...(c.relay && { relay: true }),
+    });
   }
 
   onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {

@@ -124,6 +124,8 @@ export class ConnectionManager {
 
   onMove(c: Connection, m: ServerMessageOf<'move'>, now: number): void {
     if (c !== this.main || this.next !== null) return;
+    // a leaving node only waits for clients that show that they are awake
+    c.send({ type: 'ping' });
     this.#plannedMove = {
       reason: 'asked to move',
       // `m.url` is empty if all nodes share one address
@@ -138,7 +140,9 @@ export class ConnectionManager {
     const { token } = this.#core;
     this.#timeouts = c.timeouts;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
-    if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent) this.#nodeSelector.avoid(c.url, now);
+    if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent)
+      // over HTTP, the node that served the client may not be the one that it asked
+      this.#nodeSelector.avoid(c.url, now).avoid(c.nodeUrl, now);
     const reaction = reactionToClose(code);
     if (c === this.next) {
       this.next = null;

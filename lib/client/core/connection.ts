@@ -58,8 +58,8 @@ export class Connection {
   resumedReader: ChannelReader | undefined;
   readonly channels = new Map<string, ConnectionChannel>();
   readonly #ports: ConnectionPorts;
-  /** After this much silence the node is pinged. It names the time in `connected`. */
-  #pingMs = 0;
+  /** Time for the answer to a ping. It is longer if opening the socket has shown that the network is slow. */
+  #graceMs = 0;
   #pingedAt = 0;
 
   constructor(id: number, target: ConnectionTarget, ports: ConnectionPorts, now: number) {
@@ -84,6 +84,7 @@ export class Connection {
 
   onOpen(now: number): void {
     if (now - this.phaseAt < TIMEOUTS.openMs / 2) this.timeouts = 0;
+    this.#graceMs = Math.max(TIMEOUTS.suspectGraceMs, now - this.phaseAt);
     this.phase = 'greeting';
     this.phaseAt = now;
     this.heardAt = now;
@@ -94,7 +95,6 @@ export class Connection {
     this.node = m.node;
     this.nodeUrl = m.url || this.url;
     this.knowsKeys = m.keys === true;
-    this.#pingMs = m.pingMs;
     this.spreadMs = m.spreadMs;
     if (this.phase !== 'ready') this.phaseAt = now;
     this.phase = 'ready';
@@ -112,11 +112,9 @@ export class Connection {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
     if (this.phase === 'opening')
       return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, TIMEOUTS.openMs * 1.5 ** this.timeouts);
-    const silentAt = this.heardAt + this.#pingMs;
-    const suspectAt = Math.max(waitingSince, this.heardAt) + TIMEOUTS.suspectMs;
-    if (!this.isPingPending) return Math.min(silentAt, suspectAt);
-    const graceEndsAt = this.#pingedAt + TIMEOUTS.suspectGraceMs;
-    return Math.min(silentAt + TIMEOUTS.clientPongMs, Math.max(suspectAt, graceEndsAt));
+    // counted from the ping, which is sent late if a browser throttles the timers of a hidden page
+    if (this.isPingPending) return this.#pingedAt + this.#graceMs;
+    return Math.min(this.heardAt + TIMEOUTS.silenceMs, Math.max(waitingSince, this.heardAt) + TIMEOUTS.suspectMs);
   }
 
   /** Returns false if the node still owes an answer, to the handshake or to the last ping. */

@@ -71,9 +71,10 @@ export class NodeSelector {
     return this.#backoff();
   }
 
-  avoid(url: string, now: number): void {
+  avoid(url: string, now: number): this {
     for (const [other, until] of this.#avoidedUntil) if (until <= now) this.#avoidedUntil.delete(other);
     this.#avoidedUntil.set(url, now + TIMEOUTS.avoidNodeMs);
+    return this;
   }
 
   /** Failures in the previous network say nothing about this one. */

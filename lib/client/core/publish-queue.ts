@@ -5,7 +5,7 @@
  */
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import type { ErrorBody } from '../../wire/errors.js';
-import { CLIENT_LIMITS } from './limits.js';
+import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 
 /** `queued`: behind the window. `waiting`: in it, until it can be sent or sent again. `sent`: in it, without an answer yet. */
@@ -76,6 +76,10 @@ export class PublishQueue {
   readonly window: PendingPublish[] = [];
   /** Nothing is sent before this time. */
   retryAt = 0;
+  /** No publish misses its deadline before this time. */
+  extendedTo = 0;
+  /** When the application last published. */
+  usedAt = NEVER;
   /** Failures since the last success. The delay before the next attempt grows with them. */
   tries = 0;
   /** A number may never reach the nodes, or they have forgotten the session. Nothing more is sent until a new one begins. */

@@ -34,7 +34,8 @@ const NOWHERE = 0;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
-  readonly #deadlineMs: number;
+  /** The application's, which is strict. The default is extended while a backlog is being stored. */
+  readonly #deadlineMs: number | undefined;
   readonly #limits: PublishLimits;
   readonly #queues = new Map<string, PublishQueue>();
   /** Queues that may have something to send now. */
@@ -53,8 +54,10 @@ export class PublishSender {
   #retryAt = NEVER;
   /** When to look for missed deadlines again. */
   #sweepAt = NEVER;
+  /** The default deadline, counted from the last success in any channel. */
+  #extendedTo = 0;
 
-  constructor(ports: ConnectionPorts, deadlineMs: number, limits: PublishLimits) {
+  constructor(ports: ConnectionPorts, deadlineMs: number | undefined, limits: PublishLimits) {
     this.#ports = ports;
     this.#deadlineMs = deadlineMs;
     this.#limits = limits;
@@ -84,7 +87,10 @@ export class PublishSender {
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
     const queue = this.#queues.get(item.channel) ?? this.#addQueue(item.channel);
-    queue.add(new PendingPublish(item, done, now + this.#deadlineMs, ownId));
+    // nodes forget a session that is not used
+    if (queue.isIdle && now > queue.usedAt + TIMEOUTS.publisherIdleMs) this.#startNewSession(queue);
+    queue.usedAt = now;
+    queue.add(new PendingPublish(item, done, now + (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs), ownId));
     this.#queuedCount++;
     this.#schedule(queue);
   }
@@ -190,6 +196,8 @@ export class PublishSender {
       this.#windowCount++;
       this.#queuedCount--;
     }
+    // other channels take up the whole window
+    if (queue.window.length === 0) queue.extendedTo = this.#extendedTo;
   }
 
   #addToFrame(drafts: Map<ConnectionId, FrameDraft>, c: Connection, publish: PendingPublish, now: number): void {
@@ -224,6 +232,7 @@ export class PublishSender {
     const queue = this.#queues.get(publish.item.channel)!;
     if (!('error' in outcome)) {
       queue.tries = 0;
+      if (!this.#deadlineMs) queue.extendedTo = this.#extendedTo = now + TIMEOUTS.publishDeadlineMs;
       return this.#finish(queue, publish, outcome);
     }
     const { error } = outcome;
@@ -233,12 +242,16 @@ export class PublishSender {
       queue.isBroken = true;
     } else if (error.retry) {
       publish.state = 'waiting';
-      // of these errors, only `order` rules out that a node has stored it
-      if (error.code !== 'order') publish.isNotStored = false;
+      // the channel waits for its turn behind others
+      if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
+      // no other error with `retry` rules out that a node has stored it
+      else publish.isNotStored &&= /order|draining/.test(error.code);
       this.#delay(queue, now, error.code);
     } else {
       // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
       for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
+      // the owner has looked for an earlier attempt, and one that turns up later has no effect
+      publish.isNotStored ||= /exists|deleted/.test(error.code);
       queue.isBroken ||= !publish.hasExplicitId;
       if (!publish.hasExplicitId) queue.refusal ??= error;
       // if an earlier attempt may have stored it, its outcome is uncertain
@@ -277,7 +290,7 @@ export class PublishSender {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const windowLength = queue.window.length;
     const { refusal } = queue;
-    const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
+    const uncertain = this.#startNewSession(queue);
     this.#windowCount -= windowLength;
     this.#queuedCount += windowLength - uncertain.length;
     for (const publish of uncertain) publish.end(uncertainOutcome(publish, 'an earlier publish to the channel failed'));
@@ -289,6 +302,10 @@ export class PublishSender {
     // a refusal ends a publish, but other causes may break one session after another, so wait after the second in a row
     if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
+  }
+
+  #startNewSession(queue: PublishQueue): PendingPublish[] {
+    return queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
   }
 
   #schedule(queue: PublishQueue): void {
@@ -335,7 +352,7 @@ export class PublishSender {
       this.#abandon(frame, now);
     }
     for (const queue of this.#queues.values()) {
-      if (queue.isIdle) continue;
+      if (queue.isIdle || now < queue.extendedTo) continue;
       for (const publish of queue.takeOverdue(now)) {
         this.#queuedCount--;
         publish.end(uncertainOutcome(publish, 'it was not sent in time'));

@@ -59,6 +59,8 @@ const URL_CHARS_MAX = 4_000;
 const POST_RETRY_MS = 60_000;
 
 export class HttpReader {
+  /** The answer to a poll is arriving. On a slow network it may hold up the answer to a ping. */
+  isDownloading = false;
   readonly #host: ReaderHost;
   readonly #context: TransportContext;
   readonly #wanted = new Map<string, Wanted>();
@@ -175,6 +177,8 @@ export class HttpReader {
       if (done) throw new Error('the stream has ended');
       onBytes();
       this.#heardAt = performance.now();
+      // heartbeats are comments, which are no events
+      this.#host.deliver({ type: 'pong' });
       for (const { event, data } of parser.push(value)) {
         const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
         if (event === 'connected') this.#host.onReading(response);
@@ -189,7 +193,9 @@ export class HttpReader {
     const starts = new Map(batch.map(([channel]) => [channel, this.#afterOf(channel)]));
     const response = await this.#request(batch, waitMs, signal);
     if (!response.ok) return this.#onRefusal(batch, response).then(() => 0);
-    const answer = this.#context.parseJson(await response.text()) as PollAnswer;
+    this.isDownloading = true;
+    const text = await response.text().finally(() => (this.isDownloading = false));
+    const answer = this.#context.parseJson(text) as PollAnswer;
     this.#heardAt = performance.now();
     this.#host.onReading(response);
     const asked = new Map(batch);

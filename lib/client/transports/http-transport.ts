@@ -7,7 +7,6 @@ import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessag
 import { CLOSED_ABNORMALLY } from '../../wire/errors.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
 import { targetOf } from '../../wire/queries.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, encodeItems } from './json.js';
@@ -31,6 +30,9 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   #relay: boolean | undefined;
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
+  /** Stands for the nodes that have failed, if all share one address. */
+  #failed: string | undefined;
+  #connected!: ServerMessageOf<'connected'>;
 
   constructor(url: string, events: TransportEvents, context: TransportContext, usesStreams: boolean) {
     this.#url = url.replace(/\/+$/, '');
@@ -92,7 +94,12 @@ export class HttpTransport implements TransportConnection, ReaderHost {
 
   /** Further requests go directly to the node that has answered, which after a redirect is a different one. */
   onReading(response: Response): void {
-    this.#url = response.url.replace(/\/v1\/\w+\?.*/, '');
+    const previous = this.#url;
+    const url = response.url.replace(/\/v1\/\w+\?.*/, '');
+    this.#url = url;
+    // a poll has no `connected` that would say which node to avoid if this one falls silent
+    if (response.redirected && response.url.includes('/v1/poll?'))
+      this.deliver({ ...this.#connected, url, next: [previous, ...this.#connected.next] });
     if (!this.isClosed) this.#events.onWorking();
   }
 
@@ -160,7 +167,12 @@ export class HttpTransport implements TransportConnection, ReaderHost {
   async #greetNode(): Promise<boolean> {
     const response = await this.request(`${this.#url}${this.#path}?hello=node`);
     this.helloUrl = response.url;
-    if (response.ok) return ((await response.json()) as { cookies: boolean }).cookies;
+    if (response.ok) {
+      const { cookies, failed } = (await response.json()) as { cookies: boolean; failed?: string };
+      if (this.#connected && failed && failed !== this.#failed) throw new Error('a node has failed');
+      this.#failed = failed;
+      return cookies;
+    }
     const { error, isFromNode } = await refusalOf(response);
     // after 401 the client asks for a token, which this request does not have
     if (isFromNode || response.status === 401) return false;
@@ -178,11 +190,19 @@ export class HttpTransport implements TransportConnection, ReaderHost {
       const { closeCode, error } = await refusalOf(response);
       return this.fail(closeCode, error.message);
     }
-    const { user, next = [], spreadMs = 0, keys } = (await response.json()) as Hello;
+    const hello = (await response.json()) as Hello;
+    const { user } = hello;
     this.#user = user;
     // an SSE stream later sends a `connected` with the name of the node
-    const node = { node: '', url: this.#url, iteration: '', pingMs: TIMEOUTS.clientPingMs, ...(keys && { keys }) };
-    this.#deliverLater({ type: 'connected', ...node, user, next, spreadMs });
+    const defaults = { next: [], spreadMs: 0 };
+    this.#connected = {
+      ...defaults,
+      ...hello,
+      type: 'connected',
+      node: '',
+      url: this.#url,
+    } as ServerMessageOf<'connected'>;
+    this.#deliverLater(this.#connected);
     if (user === '' || this.isClosed) return;
     this.ownChannel = `@${user}`;
     this.#subscribe(this.ownChannel, message.after);
@@ -208,7 +228,7 @@ export class HttpTransport implements TransportConnection, ReaderHost {
 
   async #ping(): Promise<void> {
     if (this.#reader.isSilent) throw new Error('the stream is silent');
-    await this.#greetNode();
+    await (this.#reader.isDownloading || this.#greetNode());
     this.deliver({ type: 'pong' });
   }
 

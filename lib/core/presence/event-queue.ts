@@ -84,6 +84,12 @@ export class EventQueue {
     return new Set(events.map(({ slot }) => slot));
   }
 
+  /** The time of the event that is next in line; Infinity if there is none. Refused ones do not count. */
+  get oldestTime(): number {
+    const oldest = this.#batches[0]?.events[0] ?? this.#waiting.values().next().value;
+    return oldest?.time ?? Number.POSITIVE_INFINITY;
+  }
+
   hasEventsOf(channel: string): boolean {
     return this.#unconfirmed.has(channel);
   }

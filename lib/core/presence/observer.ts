@@ -71,6 +71,10 @@ export class PresenceObserver {
     return this.#announcements.isPreparing || this.#ports.nextIteration() !== this.#nextIteration;
   }
 
+  get oldestEventTime(): number {
+    return Math.min(...this.#queues.map((queue) => queue.oldestTime));
+  }
+
   /** Whether this node has seen a table, present or next, that has the node. */
   expects(node: NodeId): boolean {
     return this.#expectedOwners.has(node);

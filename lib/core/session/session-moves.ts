@@ -76,6 +76,8 @@ export class SessionMoves {
   /** Sessions to move, by their destination, which is checked again before each move. */
   readonly #queued = new Map<NodeId, { readonly url: string; readonly sessions: Session[] }>();
   #moving: { session: Session; home: NodeId; deadlineAt: number }[] = [];
+  /** When a client last moved or tried to, or is next due to. */
+  #movedAt = Number.NEGATIVE_INFINITY;
   /** Requests from other nodes that want to move sessions here. */
   readonly #requests = new Map<NodeId, { waiting: number; at: number }>();
 
@@ -86,6 +88,18 @@ export class SessionMoves {
 
   get isIdle(): boolean {
     return !this.#needsScan && !this.#isScanning && this.#queued.size + this.#moving.length === 0;
+  }
+
+  /** Whether a leaving node should stay for its clients. It does not for those that ignore `move`, such as frozen pages. */
+  isUnderWay(now: number): boolean {
+    if (this.#needsScan || this.#isScanning || this.#queued.size > 0) return true;
+    const isRecent = now < this.#movedAt + TIMEOUTS.leavingMoveMs;
+    return this.#moving.some(({ session }) => isRecent || (session.hasBegunMove && session.ignoredMoves === 0));
+  }
+
+  /** The load balancer has sent a client back to this leaving node, so that client has to be asked again. */
+  onTurnedAway(now: number): void {
+    this.#movedAt = Math.max(this.#movedAt, now + MOVE_TIMES.sharedAddressDeadlineMs);
   }
 
   /** Call it when homes may have changed: with the table, or when a node is back to which no client could be sent. */
@@ -121,6 +135,7 @@ export class SessionMoves {
         deadlineMs: TIMEOUTS.moveMs,
       });
       this.#moving.push({ session, home: to, deadlineAt: now + spreadMs + retryMs });
+      this.#movedAt = Math.max(this.#movedAt, now + afterMs);
       sent++;
     }
   }
@@ -214,7 +229,10 @@ export class SessionMoves {
   /** Sessions that have not moved by their deadline stay here, and the next scan may ask them again. */
   #expire(now: number): void {
     this.#moving = this.#moving.filter(({ session, home, deadlineAt }) => {
-      if (session.state !== 'moving') return false;
+      if (session.state !== 'moving') {
+        this.#movedAt = Math.max(this.#movedAt, now);
+        return false;
+      }
       if (now < deadlineAt) return true;
       session.state = 'open';
       session.ignoredHomeNode = home;

@@ -92,7 +92,7 @@ export class Session {
   readonly sink: SessionSink;
   /** This node must serve the client, whatever the table says. */
   mustRelay: boolean;
-  readonly mayRedirect: boolean;
+  readonly #isPlaced: boolean;
   readonly movable: boolean;
   readonly directUrlOf: SessionRequest['directUrlOf'];
   /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
@@ -109,6 +109,8 @@ export class Session {
   /** A hash of what the client was last told to do if this node dies. */
   toldFallbacks = 0;
   hasPublished = false;
+  /** The client has answered a `move` with a ping, so it is not frozen. */
+  hasBegunMove = false;
   /** Number of the client's publishes and queries without an answer. */
   #unanswered = 0;
   /** Those of them that are queries. */
@@ -129,7 +131,7 @@ export class Session {
     this.user = request.user;
     this.grants = request.grants;
     this.mustRelay = request.relay;
-    this.mayRedirect = !request.relay && request.isPlaced !== true;
+    this.#isPlaced = request.isPlaced ?? false;
     this.movable = request.movable;
     this.directUrlOf = request.directUrlOf;
     this.firstConnectedAt = request.firstConnectedAt;
@@ -142,6 +144,10 @@ export class Session {
 
   get #ports(): SessionPorts {
     return this.#sessions.ports;
+  }
+
+  get mayRedirect(): boolean {
+    return !this.mustRelay && !this.#isPlaced;
   }
 
   /** The channel whose owner should serve this session; '' while it reads nothing. */
@@ -257,6 +263,7 @@ export class Session {
         // the transport verifies tokens and calls `regrant`
         return;
       case 'ping':
+        this.hasBegunMove = this.state === 'moving';
         return this.send({ type: 'pong' });
       default:
         message satisfies never;

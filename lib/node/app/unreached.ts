@@ -45,7 +45,11 @@ export class Unreached implements CommitWatcher {
     this.#post = post;
     if (post !== undefined) this.#begin();
     (node as NodeJS.EventEmitter).on('newListener', (event) => event === 'unreached' && this.#begin());
-    node.once('closed', () => this.#report(Number.POSITIVE_INFINITY));
+  }
+
+  /** Call it once the core has stopped, because no receipt can arrive then. */
+  reportAll(): void {
+    this.#report(Number.POSITIVE_INFINITY);
   }
 
   #begin(): void {

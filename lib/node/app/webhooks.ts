@@ -48,6 +48,7 @@ export class Webhooks {
   readonly #unreached: string[] = [];
   #unreachedChars = 0;
   #isSending = false;
+  #acceptedAt = 0;
   #isClosed = false;
 
   constructor(node: EventEmitter<NodeEvents>, { eventsUrl, eventsSecret }: NodeOptions, context: () => NodeContext) {
@@ -62,6 +63,19 @@ export class Webhooks {
     node.once('closed', () => {
       this.#isClosed = true;
     });
+  }
+
+  /** Resolves when all is sent, when the app has accepted nothing for too long, or at `deadline`. Times are `performance.now()`. */
+  async finish(deadline: number): Promise<void> {
+    this.#acceptedAt = performance.now();
+    while (this.#isSending || this.#unreached.length > 0) {
+      if (performance.now() > Math.min(deadline, this.#acceptedAt + TIMEOUTS.appAnswerMs)) {
+        const lost = `${this.#unreached.length} unreached messages${this.#isSending ? ', and presence events,' : ''}`;
+        this.#node.emit('warning', `this node stops with ${lost} not sent to ${this.#url}`, false);
+        return;
+      }
+      await pause(COLLECT_MS);
+    }
   }
 
   #observe(): void {
@@ -128,7 +142,10 @@ export class Webhooks {
     });
     const wasFailing = this.#isFailing[kind];
     this.#isFailing[kind] = typeof status === 'string' || !isOk(status);
-    if (!this.#isFailing[kind]) return 'accepted';
+    if (!this.#isFailing[kind]) {
+      this.#acceptedAt = performance.now();
+      return 'accepted';
+    }
     const why = typeof status === 'string' ? status : `the answer was ${status}${status < 500 ? this.#secretHint : ''}`;
     const isRefused = typeof status === 'number' && REFUSALS.has(status);
     const next = isRefused && kind === 'unreached' ? 'and dropped them' : 'will retry';

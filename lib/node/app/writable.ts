@@ -54,7 +54,7 @@ class ChannelWriter {
   async write(chunk: unknown): Promise<void> {
     const draft = this.#draftOf(chunk);
     const now = this.#context.now();
-    if (now - this.#writtenAt > TIMEOUTS.writerIdleMs) {
+    if (now - this.#writtenAt > TIMEOUTS.publisherIdleMs) {
       await Promise.all(this.#chunks);
       this.#publisher = this.#context.random.name(PUBLISHER_BYTES);
       this.#seq = 0;

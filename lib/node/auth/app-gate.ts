@@ -4,7 +4,6 @@ import type { Permissions } from '../../core/access/permissions.js';
 import type { ClientAccess } from '../../core/access/revocations.js';
 import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/session/grants.js';
 import type { Action, Grants } from '../../core/session/types.js';
-import type { ClientMessage } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkUser } from '../../wire/names.js';
 import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
@@ -105,25 +104,6 @@ export class AppGate {
     const authorize = this.#authorize;
     if (authorize === undefined) return { ...ALL_GRANTS, subscribe: ['*'], publish: who.user === '' ? [] : ['*'] };
     return { ...ALL_GRANTS, decisions: new AppDecisions(who, { authorize, warn: this.#ports.warn }) };
-  }
-
-  /** Resolves once the app has decided about everything the message needs; null if there is nothing to ask. */
-  decide(client: ClientAccess, message: ClientMessage): Promise<void> | null {
-    if (client.grants.decisions === undefined) return null;
-    switch (message.type) {
-      case 'subscribe':
-      case 'history':
-      case 'presence':
-        return this.ask(client, 'subscribe', [message.channel]);
-      case 'publish':
-        return this.ask(
-          client,
-          'publish',
-          message.messages.map(({ channel }) => channel),
-        );
-      default:
-        return null;
-    }
   }
 
   /** Asks again about a client's subscriptions. Calls `done` when the app has answered. */

@@ -1,19 +1,15 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
 
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
-import { publishForbidden } from '../../core/access/refusal-reason.js';
 import { matches } from '../../core/pattern.js';
-import { checkMayEnd, senderOf } from '../../core/session/grants.js';
 import type { Grants } from '../../core/session/types.js';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import { encodeBase64 } from '../../wire/base64.js';
 import type { Data, PublishItem } from '../../wire/client.js';
 import { messageIdOf } from '../../wire/entry.js';
-import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
-import { checkChannel, checkId } from '../../wire/names.js';
 import { checkSize, encodeData } from '../../wire/payload.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { OnPublish, Who } from '../embedding.js';
@@ -76,40 +72,11 @@ export class PublishHook {
     return this.#isUsed && !(grants.isApp === true && this.#hasApiKey);
   }
 
-  /** The messages as they are to be stored; a refused one has an `error`. The app is asked about one after the other. */
-  async check(
-    sender: Sender,
-    items: readonly PublishItem[],
-    mayPublish: (channel: string) => boolean,
-  ): Promise<PublishItem[]> {
-    const who = { user: sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
-    const checked: PublishItem[] = [];
-    /** By publisher and channel, the number of a message that has failed. */
-    const holes = new Map<string, number>();
-    for (const item of items) {
-      const previous = checked.at(-1)?.error;
-      const sequence = `${item.publisher} ${item.channel}`;
-      try {
-        // the client sends it again after the one without an answer, and so in order
-        if (previous instanceof NoAnswer) throw previous;
-        if (item.error !== undefined) throw item.error;
-        checkChannel(item.channel);
-        if (item.id !== undefined) checkId(item.id);
-        // the core refuses these, so the app must not act on them
-        if (!mayPublish(item.channel)) throw publishForbidden(sender, item.channel);
-        checkMayEnd(item, sender.grants);
-        const user = senderOf(item, sender.user, sender.grants);
-        if ((item.seq ?? 0) > (holes.get(sequence) ?? Number.POSITIVE_INFINITY)) throw plainError('order');
-        const orEarlier = (error: unknown): Promise<PublishItem> => this.#earlierAttempt(item, user, error);
-        const onlyEnds = item.kind === 'failure' || (item.kind === 'end' && item.data === 'null');
-        checked.push(onlyEnds ? item : await this.#ask({ ...who, user: item.as ?? who.user }, item).catch(orEarlier));
-      } catch (error) {
-        if (!(error instanceof HalodError)) throw error;
-        if (item.seq !== undefined && !holes.has(sequence)) holes.set(sequence, item.seq);
-        checked.push({ ...item, error });
-      }
-    }
-    return checked;
+  /** Resolves with the message as it is to be stored. `user`: its sender as readers will see it. @throws HalodError */
+  async check(sender: Sender, user: string, item: PublishItem): Promise<PublishItem> {
+    if (item.kind === 'failure' || (item.kind === 'end' && item.data === 'null')) return item;
+    const who = { user: item.as ?? sender.user, info: sender.info ? (JSON.parse(sender.info) as unknown) : undefined };
+    return this.#ask(who, item).catch((error: unknown) => this.#earlierAttempt(item, user, error));
   }
 
   /** @throws HalodError */

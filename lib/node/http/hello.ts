@@ -3,18 +3,27 @@
  * proxy may pass on no other.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Core } from '../../core/node.js';
 import type { ServerMessage } from '../../wire/client.js';
+import { hash32 } from '../../wire/slot.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { sendJson } from './respond.js';
 import { checkNotDraining, checkServing } from './subscribe.js';
 
 /** `hello=node`: says whether the page should send its cookies. A browser discards the answer if it does so unasked. */
-export function describeNode(response: ServerResponse, { gate }: NodeContext): void {
+export function describeNode(response: ServerResponse, { gate, core, options }: NodeContext): void {
   const cookies = gate.authenticates && response.hasHeader('access-control-allow-credentials');
   // lets a page of another origin see whether it uses HTTP/2, and so need not save connections
   response.setHeader('timing-allow-origin', '*');
-  sendJson(response, 200, JSON.stringify({ cookies }));
+  sendJson(response, 200, JSON.stringify({ cookies, failed: options.relay ? digestOfFailed(core) : undefined }));
+}
+
+/** Behind one address, a client cannot ping the node that holds its request. So any node tells it when one has failed. */
+function digestOfFailed({ membership }: Core): string | undefined {
+  const failed = membership.members().filter(({ state }) => state === 'failed');
+  const names = failed.map(({ id, record }) => `${id} ${record.incarnation}`);
+  return names.length === 0 ? undefined : hash32(names.sort().join(), 0).toString(36);
 }
 
 /** `hello=user`: who the client is, and where it should go if this node dies. @throws HalodError */

@@ -10,6 +10,7 @@ import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { ID_BYTES } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
+import { Turns } from '../auth/turns.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
@@ -30,13 +31,9 @@ export async function publish(
   if (quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) throw new HalodError('too-many', 'too many messages');
   // the request itself already counted as one message
   for (const quota of quotas) quota.spend(items.length - 1, repeatedBytes);
-  const channels = items.map(({ channel }) => channel);
-  // if the app decides about each channel, `mayPublish` below needs its answers
-  if (access.grants.decisions !== undefined) await context.gate.ask(access, 'publish', channels);
   context.stats.publishesHttp += items.length;
-  const mayPublish = (channel: string): boolean => context.core.permissions.mayPublish(access, channel);
-  const { publishHook } = context;
-  const checked = publishHook.appliesTo(access) ? await publishHook.check(access, items, mayPublish) : items;
+  const { publishChecks } = context;
+  const checked = publishChecks.isNeeded(access, items) ? await publishChecks.check(access, items, new Turns()) : items;
   storePublishes({ single, items: checked }, access, context, (answer) =>
     answer instanceof HalodError ? sendError(response, answer) : sendJson(response, 200, answer),
   );

@@ -138,8 +138,10 @@ function framingFor(accept = '*/*'): 'sse' | 'ndjson' {
  * If the balancer sends them back to it, they must retry.
  * @throws HalodError `draining`
  */
-export function checkNotDraining({ core, options }: NodeContext): void {
-  if (core.state === 'draining' && options.relay) throw plainError('draining');
+export function checkNotDraining({ core, options, now }: NodeContext): void {
+  if (core.state !== 'draining' || !options.relay) return;
+  core.sessionMoves.onTurnedAway(now());
+  throw plainError('draining');
 }
 
 /** @throws HalodError */

@@ -5,7 +5,7 @@ import type { Entry } from '../../wire/entry.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientBacklog } from './backlog.js';
-import type { Pingable } from './pinger.js';
+import { HEARTBEAT_TICKS, type Pingable } from './pinger.js';
 import { SocketWriter } from './socket-writer.js';
 import type { TokenBearer } from './token-expiry.js';
 
@@ -23,6 +23,9 @@ export abstract class ClientConnection extends SocketWriter implements Pingable,
   protected allowance: Allowance | null;
   /** Null unless values wait for a client that reads too slowly. */
   protected newestValues: NewestValues | null = null;
+  protected wantsHeartbeats = false;
+  /** Ticks of the pinger since the last message or heartbeat. */
+  #quietTicks = 0;
 
   constructor(context: NodeContext, allowance: Allowance) {
     super(context.writes);
@@ -38,10 +41,18 @@ export abstract class ClientConnection extends SocketWriter implements Pingable,
   abstract shutDown(): void;
   abstract terminate(): void;
   abstract onTokenExpiry(isWarning: boolean): void;
+  protected abstract sendHeartbeat(): void;
+
+  onTick(): void {
+    if (!this.wantsHeartbeats || ++this.#quietTicks < HEARTBEAT_TICKS) return;
+    this.#quietTicks = 0;
+    this.sendHeartbeat();
+  }
 
   /** Whether the entry is to be sent now. A slow client gets no ephemeral messages, except later the newest of each key. */
   protected takes(entry: Entry): boolean {
     if (entry.kind !== 'ephemeral' || !this.isBehind) {
+      this.#quietTicks = 0;
       this.newestValues?.onEntry(entry);
       if (this.context.unreached.watches(entry.channel)) this.context.unreached.onTaken(this.user, entry);
       return true;

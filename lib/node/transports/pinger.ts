@@ -12,6 +12,8 @@ export interface Pingable {
   /** Set by the pinger. */
   pingBucket: number;
   ping(): void;
+  /** Called every second, for the heartbeats by which clients notice a node that has stalled. */
+  onTick?(): void;
   /** The client did not answer in time. */
   onPingTimeout(): void;
   /** The node is stopping. */
@@ -24,6 +26,7 @@ const TICK_MS = 1_000;
 const BUCKETS = Math.round(TIMEOUTS.clientPingMs / TICK_MS);
 /** A client has this many ticks to answer a ping. */
 const PONG_TICKS = Math.round(TIMEOUTS.clientPongMs / TICK_MS);
+export const HEARTBEAT_TICKS = Math.floor(TIMEOUTS.heartbeatMs / TICK_MS);
 /** The cost (core/slices.ts) of ending one connection. */
 const TIMEOUT_COST = 30;
 
@@ -61,6 +64,7 @@ export class Pinger {
     const due = this.#buckets[(this.#current + BUCKETS - PONG_TICKS) % BUCKETS]!;
     const silent = [...due].filter(({ alive }) => !alive);
     if (silent.length > 0) this.#slices().start(timeOut(silent, due));
+    if (this.#buckets.some(({ size }) => size > 0)) this.#slices().start(tickAll(this.#buckets));
   }
 
   /** Notifies all clients that the node is stopping, and closes their connections. */
@@ -83,5 +87,12 @@ function* timeOut(silent: readonly Pingable[], open: ReadonlySet<Pingable>): Wor
   for (const connection of silent) {
     if (!connection.alive && open.has(connection)) connection.onPingTimeout();
     yield TIMEOUT_COST;
+  }
+}
+
+function* tickAll(buckets: readonly ReadonlySet<Pingable>[]): Work {
+  for (const bucket of buckets) {
+    for (const connection of bucket) connection.onTick?.();
+    if (bucket.size > 0) yield bucket.size;
   }
 }

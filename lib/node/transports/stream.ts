@@ -31,7 +31,7 @@ export interface StreamRequest {
   readonly hasMismatchedPosition: boolean;
   /** No other node may serve the client. */
   readonly relay: boolean;
-  /** The client follows `move` events to other nodes. */
+  /** The client follows `move` events to other nodes, and goes elsewhere if this one falls silent. */
   readonly movable: boolean;
   /** What the client wants to know about each channel's members. */
   readonly presence: ReadonlyMap<string, PresenceRequest>;
@@ -68,6 +68,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     this.#hasPosition = request.starts === undefined;
     this.#sharesFrames = request.positions.channels.length === 1 || !this.#hasPosition;
     this.#hasMismatchedPosition = request.hasMismatchedPosition;
+    this.wantsHeartbeats = request.movable;
     context.stats.streams++;
     response.useChunkedEncodingByDefault = false;
     response.writeHead(200, HEADERS[request.framing]);
@@ -159,6 +160,10 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   ping(): void {
     // the client cannot answer, so it never times out
     this.alive = true;
+    if (!this.wantsHeartbeats) this.sendHeartbeat();
+  }
+
+  protected sendHeartbeat(): void {
     if (!this.#closed) this.push(HEARTBEAT[this.#framing], HEARTBEAT);
   }
 

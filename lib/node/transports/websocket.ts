@@ -5,7 +5,7 @@
  */
 import type { Socket } from 'node:net';
 import type { SessionSink } from '../../core/session/types.js';
-import type { After, ClientMessage, ServerMessage } from '../../wire/client.js';
+import type { After, ClientMessage, ClientMessageOf, ServerMessage } from '../../wire/client.js';
 import { type MessageHandler, readJsonFrame } from '../../wire/codec-client.js';
 import { readMsgpackFrame } from '../../wire/codec-client-msgpack.js';
 import type { Entry } from '../../wire/entry.js';
@@ -13,6 +13,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, type ErrorBody, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Access } from '../auth/authenticator.js';
+import type { Turns } from '../auth/turns.js';
 import type { SocketKeeper } from '../http/sockets.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
@@ -31,6 +32,7 @@ import {
 } from './frames.js';
 import { startPositionsOf } from './start-positions.js';
 import type { UpgradeRequest } from './upgrade-request.js';
+import { WaitingMessages } from './waiting-messages.js';
 import { bypassesWs, limitPayload, socketOf, unreadInputBytes } from './ws-internals.js';
 
 /** The connection whose frame is being read. One variable is enough for all, because reading a frame is not interrupted. */
@@ -44,10 +46,14 @@ const WAITING_MESSAGES_MAX = 4_096;
 type State =
   /** The client is not identified yet. `timer` closes the connection if the client must send a token and does not. */
   | { readonly at: 'new'; readonly upgrade: UpgradeRequest; readonly timer: NodeJS.Timeout | null }
-  /** A token is being checked, or the app is being asked. */
+  /** A token is being checked, or the app is being asked who the client is. */
   | { readonly at: 'checking'; readonly waiting: ClientMessage[] };
 
 const EMPTY_PONG = pongFrame(Buffer.alloc(0));
+const HEARTBEAT = {
+  'ws-json': serverFrame({ type: 'pong' }, 'ws-json'),
+  'ws-msgpack': serverFrame({ type: 'pong' }, 'ws-msgpack'),
+} as const;
 
 export class WebSocketConnection extends ClientConnection implements SessionSink, MessageHandler, FrameReceiver {
   readonly #ws: ClientSocket;
@@ -55,6 +61,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   readonly #framing: 'ws-json' | 'ws-msgpack';
   /** null while messages are handled immediately, and after the end. */
   #state: State | null;
+  /** null unless the app is being asked about a message. */
+  #waiting: WaitingMessages | null = null;
   #closed = false;
 
   constructor(
@@ -118,6 +126,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#closed) return;
     this.flush();
     this.#closed = true;
+    this.#waiting = null;
     this.#keepSocket(false);
     if (code === CLOSE.redirect) this.context.stats.clientsRedirected++;
     try {
@@ -161,6 +170,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     const answered = Math.max(0, this.queuedBytes - queuedBefore);
     this.allowance?.spend(this, Math.max(1, messagesRead), data.length + answered);
     readingFrom = null;
+    this.#waiting?.onFrame(messagesRead, data.length);
+    if (this.#waiting?.isFull) this.pause();
     return true;
   }
 
@@ -168,9 +179,9 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     this.#ws.pause();
   }
 
-  /** Resumes reading, unless a check is under way, or the user or the address has sent too much. */
+  /** Resumes reading, unless a token is being checked, too much waits for the app, or the user or the address has sent too much. */
   resume(): void {
-    if (this.#state?.at === 'checking' || this.allowance?.spend(this, 0, 0) === true) return;
+    if (this.#state?.at === 'checking' || this.#waiting?.isFull || this.allowance?.spend(this, 0, 0) === true) return;
     this.probe();
     // do not read what the client sent before it disconnected
     if (this.socket?.errored) this.terminate();
@@ -194,6 +205,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   message(message: ClientMessage): void {
     if (this.#closed) return;
     const state = this.#state;
+    if (message.type === 'connect' && message.heartbeats) this.wantsHeartbeats = true;
     if (state?.at !== 'new') messagesRead += message.type === 'publish' ? message.messages.length : 1;
     if (state === null) return this.#handle(message);
     if (state.at === 'checking') {
@@ -229,7 +241,9 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     if (this.#state?.at === 'new' && this.#state.timer !== null) clearTimeout(this.#state.timer);
     this.#state = null;
     this.context.quotas.turnBudget.delete(this);
-    this.socketClosed();
+    // a client may publish and close without waiting for the answer
+    if (this.#waiting === null) this.socketClosed();
+    else void this.#waiting.add(() => this.socketClosed());
   }
 
   // lifecycle
@@ -242,6 +256,11 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     this.push(PING_FRAME);
   }
 
+  /** A message, because pages cannot see the pings of WebSocket. */
+  protected sendHeartbeat(): void {
+    if (!this.#closed) this.push(HEARTBEAT[this.#framing]);
+  }
+
   onPingTimeout(): void {
     this.context.stats.closedSilent++;
     this.#ws.terminate();
@@ -249,6 +268,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
 
   terminate(): void {
     this.#closed = true;
+    this.#waiting = null;
     this.#ws.terminate();
   }
 
@@ -360,24 +380,56 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
 
   #handle(message: ClientMessage): void {
     if (message.type === 'refresh') return this.#refresh(message.token);
-    const { session } = this;
-    const { gate, publishHook, core } = this.context;
-    const decision = session === null ? null : gate.decide(session, message);
-    if (message.type === 'publish' && session !== null && publishHook.appliesTo(session)) {
-      const mayPublish = (channel: string): boolean => core.permissions.mayPublish(session, channel);
-      return this.#waitFor(
-        Promise.resolve(decision).then(() => publishHook.check(session, message.messages, mayPublish)),
-        (messages) => this.#perform({ ...message, messages }),
-        (refusal) => session.refuse(message, refusal),
-      );
-    }
-    if (decision === null) return this.#perform(message);
-    // if the app forbids the message, the session refuses it
-    this.#waitFor(
-      decision,
-      () => this.#perform(message),
-      (refusal) => session!.refuse(message, refusal),
+    if (message.type === 'ping' || (this.#waiting === null && !this.#needsApp(message))) return this.#perform(message);
+    const waiting = this.#waiting ?? this.#beginWaiting();
+    const { boundary } = this.context;
+    const check = this.#ask(message, waiting.turns);
+    const finish = boundary.guard(
+      (result: ClientMessage | HalodError) => {
+        if (this.#waiting !== waiting) return;
+        if (result instanceof HalodError) this.session?.refuse(message, result);
+        else this.#perform(result);
+      },
+      (refusal) => this.#closeWith(refusal),
     );
+    // what the app had allowed may have been revoked while the message waited
+    void waiting.add(async () => finish(await (check ?? this.#ask(message, waiting.turns) ?? message)));
+  }
+
+  #beginWaiting(): WaitingMessages {
+    const onProgress = (hasRoomAgain: boolean): void => {
+      if (this.#waiting !== waiting) return;
+      if (waiting.isEmpty) this.#waiting = null;
+      if (hasRoomAgain && !this.#closed) this.resume();
+    };
+    const waiting = new WaitingMessages(this.context.boundary.guard(onProgress, (refusal) => this.#closeWith(refusal)));
+    this.#waiting = waiting;
+    return waiting;
+  }
+
+  #needsApp(message: ClientMessage): boolean {
+    const { session, context } = this;
+    if (session === null) return false;
+    if (message.type === 'publish') return context.publishChecks.isNeeded(session, message.messages);
+    const reads = message.type === 'subscribe' || message.type === 'history' || message.type === 'presence';
+    if (!reads || session.grants.decisions === undefined) return false;
+    return !context.core.permissions.maySubscribe(session, message.channel);
+  }
+
+  /** Resolves with the message as it is to be handled, or with why the app could not decide. Null if there is nothing to ask. */
+  #ask(message: ClientMessage, turns: Turns): Promise<ClientMessage | HalodError> | null {
+    if (!this.#needsApp(message)) return null;
+    const session = this.session!;
+    const { gate, publishChecks, boundary } = this.context;
+    const refusalOf = (error: unknown): HalodError => boundary.handleError(error);
+    if (message.type === 'publish')
+      return publishChecks
+        .check(session, message.messages, turns)
+        .then((messages) => ({ ...message, messages }), refusalOf);
+    const { channel } = message as ClientMessageOf<'subscribe' | 'history' | 'presence'>;
+    // if the app forbids the channel, the session refuses the message
+    const decide = async (): Promise<unknown> => this.#closed || gate.ask(session, 'subscribe', [channel]);
+    return turns.run(channel, decide).then(() => message, refusalOf);
   }
 
   #perform(message: ClientMessage): void {
@@ -389,9 +441,11 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   #refresh(token: string): void {
     const { authenticator } = this.context;
     if (!authenticator.acceptsTokens) return;
-    // later messages may need the permissions of the new token
+    const verify = (): Access | Promise<Access> =>
+      authenticator.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 });
+    // earlier messages need the permissions of the old token, and later ones may need those of the new one
     this.#waitFor(
-      Promise.resolve(authenticator.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 })),
+      this.#waiting?.add(() => undefined).then(verify) ?? Promise.resolve(verify()),
       (access) => this.#regrant(access),
       (refusal) => this.send({ type: 'error', error: refusal.toBody() }),
     );

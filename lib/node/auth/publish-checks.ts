@@ -1,0 +1,159 @@
+/**
+ * Takes the messages of a frame or request to `authorize` and to the publish hook. However slow these are, the client gets its
+ * answer before it would send the messages again. If it does send one again to this node, the hook is not asked twice.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { Permissions } from '../../core/access/permissions.js';
+import { publishForbidden } from '../../core/access/refusal-reason.js';
+import type { ClientAccess } from '../../core/access/revocations.js';
+import { checkMayEnd, senderOf } from '../../core/session/grants.js';
+import type { PublishItem } from '../../wire/client.js';
+import { plainError } from '../../wire/error-meanings.js';
+import { HalodError } from '../../wire/errors.js';
+import { checkChannel, checkId } from '../../wire/names.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { AppGate } from './app-gate.js';
+import type { PublishHook } from './publish-hook.js';
+import type { Turns } from './turns.js';
+
+/** Of all remembered verdicts. Each counts the data of its message, and `VERDICT_BYTES`. */
+const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
+const VERDICT_BYTES = 1_000;
+
+interface CheckContext {
+  readonly core: { readonly permissions: Pick<Permissions, 'mayPublish'> };
+  readonly gate: Pick<AppGate, 'ask'>;
+  readonly publishHook: PublishHook;
+  now(): number;
+}
+
+type Client = ClientAccess & { readonly info?: string | undefined };
+
+/** `checked` is the message as it is to be stored, or has an `error`. */
+interface Verdict {
+  readonly sent: PublishItem;
+  readonly checked: PublishItem;
+}
+
+/** One frame or request. */
+interface Call {
+  readonly client: Client;
+  readonly arrivedAt: number;
+  /** When `authorize` last answered; at first `arrivedAt`. */
+  authorizedAt: number;
+  /** `authorize` has been asked about these. */
+  readonly askedChannels: Set<string>;
+  /** The app has not answered. The client sends the later messages again after that one, and so in order. */
+  failure?: HalodError;
+}
+
+export class PublishChecks {
+  readonly #context: () => CheckContext;
+  /** By publisher session, or by id without one: the last message that is being checked. Over HTTP they come in several requests. */
+  readonly #pending = new Map<string, Promise<Verdict>>();
+  /** Numbered messages that the hook has passed, for as long as they may be sent again. */
+  readonly #passed = new Map<string, Verdict>();
+  #passedBytes = 0;
+
+  constructor(context: () => CheckContext) {
+    this.#context = context;
+  }
+
+  isNeeded(client: Client, items: readonly PublishItem[]): boolean {
+    const { publishHook, core } = this.#context();
+    if (publishHook.appliesTo(client)) return true;
+    const { decisions } = client.grants;
+    return decisions !== undefined && !items.every(({ channel }) => core.permissions.mayPublish(client, channel));
+  }
+
+  /** The messages as they are to be stored; a refused one has an `error`. */
+  async check(client: Client, items: readonly PublishItem[], turns: Turns): Promise<PublishItem[]> {
+    const arrivedAt = this.#context().now();
+    const call: Call = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
+    const verdicts = await Promise.all(items.map((item) => this.#enqueue(call, item, turns)));
+    return verdicts.map(({ checked }) => checked);
+  }
+
+  #enqueue(call: Call, sent: PublishItem, turns: Turns): Promise<Verdict> {
+    const name = sent.publisher ?? sent.id;
+    const key = JSON.stringify([call.client.user, sent.channel, name]);
+    const previous = this.#pending.get(key);
+    const judge = async (): Promise<Verdict> => {
+      try {
+        return { sent, checked: await this.#judge(call, sent, key, await previous) };
+      } catch (error) {
+        if (!(error instanceof HalodError)) throw error;
+        return { sent, checked: { ...sent, error } };
+      }
+    };
+    const verdict = turns.run(sent.channel, judge, previous);
+    if (name === undefined) return verdict;
+    const forget = (): void => void (this.#pending.get(key) === verdict && this.#pending.delete(key));
+    this.#pending.set(key, verdict);
+    verdict.then(forget, forget);
+    return verdict;
+  }
+
+  /** `previous`: of the message with the same key before this one, if that was still being checked. @throws HalodError */
+  async #judge(call: Call, item: PublishItem, key: string, previous: Verdict | undefined): Promise<PublishItem> {
+    const { core, publishHook } = this.#context();
+    const { client } = call;
+    const { channel, seq = 0, ageMs = 0 } = item;
+    if (call.failure !== undefined) throw call.failure;
+    // the core refuses these, so the app must not act on them
+    if (item.error !== undefined) throw item.error;
+    checkChannel(channel);
+    if (item.id !== undefined) checkId(item.id);
+    if (!core.permissions.mayPublish(client, channel)) await this.#authorize(call, item);
+    checkMayEnd(item, client.grants);
+    const user = senderOf(item, client.user, client.grants);
+    if (previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq)) throw plainError('order');
+    if (!publishHook.appliesTo(client)) return item;
+    const earlier = seq > 0 ? this.#passed.get(key + seq) : ageMs > 0 ? previous : undefined;
+    if (earlier !== undefined && !earlier.checked.error && isSameMessage(earlier.sent, item))
+      return { ...earlier.checked, ageMs };
+    this.#checkTurn(item, call.authorizedAt);
+    const checked = await publishHook.check(client, user, item).catch((error) => noteFailure(call, error));
+    if (seq > 0) this.#remember(key + seq, { sent: item, checked });
+    return checked;
+  }
+
+  /** @throws HalodError unless the app allows the channel */
+  async #authorize(call: Call, item: PublishItem): Promise<void> {
+    const { core, gate, now } = this.#context();
+    const { client, askedChannels } = call;
+    if (client.grants.decisions !== undefined && !askedChannels.has(item.channel)) {
+      this.#checkTurn(item, call.arrivedAt);
+      askedChannels.add(item.channel);
+      await gate.ask(client, 'publish', [item.channel])?.catch((error) => noteFailure(call, error));
+      call.authorizedAt = now();
+    }
+    if (!core.permissions.mayPublish(client, item.channel)) throw publishForbidden(client, item.channel);
+  }
+
+  /** Only a numbered message is sent back, because its publisher has to be ready to repeat it anyway. @throws HalodError */
+  #checkTurn({ seq }: PublishItem, waitingSince: number): void {
+    if (seq !== undefined && this.#context().now() > waitingSince + TIMEOUTS.appTurnMs)
+      throw new HalodError('too-many', 'the application was busy with earlier messages; try again');
+  }
+
+  #remember(key: string, verdict: Verdict): void {
+    const bytes = VERDICT_BYTES + verdict.sent.data.length + verdict.checked.data.length;
+    if (this.#passedBytes + bytes > REMEMBERED_BYTES_MAX) return;
+    this.#passed.set(key, verdict);
+    this.#passedBytes += bytes;
+    setTimeout(() => {
+      this.#passed.delete(key);
+      this.#passedBytes -= bytes;
+    }, TIMEOUTS.publishDeadlineMs).unref();
+  }
+}
+
+function noteFailure(call: Call, error: unknown): never {
+  if (error instanceof HalodError && error.retry) call.failure = error;
+  throw error;
+}
+
+function isSameMessage(a: PublishItem, b: PublishItem): boolean {
+  return isDeepStrictEqual({ ...a, ageMs: 0 }, { ...b, ageMs: 0 });
+}

@@ -1,0 +1,141 @@
+/** An app that is slow to answer `authenticate`, `authorize` or `onPublish` fails no publish, and sees each message once. */
+import { setTimeout as pause } from 'node:timers/promises';
+import test, { type ExecutionContext } from 'ava';
+import { connect } from '../../lib/client/index.js';
+import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
+import { LIMITS } from '../../lib/wire/limits.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
+import { post, TestSocket, until } from './running.js';
+
+/** Longer than a client waits for a silent node while it publishes. */
+const SLOW_MS = TIMEOUTS.suspectMs + TIMEOUTS.suspectGraceMs + 1_000;
+
+async function startApp(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
+  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann' }), apiKey: 'k'.repeat(32), ...options });
+  t.teardown(() => node.close({ drain: false }));
+  return node;
+}
+
+/** A hook that answers when the test lets it. `calls` has the data of each call, and the function that ends it. */
+function heldHook() {
+  const calls: { data: unknown; pass: () => void }[] = [];
+  const onPublish = (_who: unknown, _channel: string, data: unknown) =>
+    new Promise<void>((pass) => calls.push({ data, pass }));
+  return { calls, onPublish };
+}
+
+const stored = async (node: Node, channel: string) =>
+  (await node.history(channel, { limit: 1_000 })).messages.map(({ data }) => data);
+const numbers = (length: number) => Array.from({ length }, (_, n) => n);
+
+for (const transport of ['websocket', 'sse', 'poll'] as const) {
+  for (const [what, hookMs, authorizeMs, count, channels] of [
+    ['a slow hook', SLOW_MS, 0, 20, 20],
+    ['a slow `authorize` and a hook', 10, SLOW_MS, 40, 4],
+    ['a burst to one channel', 80, 0, 80, 1],
+    ['a burst to many channels', 700, 0, 300, 300],
+  ] as const) {
+    test(`over ${transport}, with ${what}, each message is seen once and stored in order`, async (t) => {
+      const seen: number[] = [];
+      const node = await startApp(t, {
+        authorize: () => pause(authorizeMs, true),
+        onPublish: (_who, _channel, n) => pause(hookMs, void seen.push(n)),
+      });
+      const client = connect(node.url, { transports: [transport] });
+      t.teardown(() => client.close());
+      await client.ready();
+      const publishes = numbers(count).map(async (n) => {
+        // in several frames
+        await pause(Math.floor((4 * n) / count) * 20);
+        return client.publish(`c${n % channels}`, n);
+      });
+      await Promise.all(publishes);
+      for (const c of numbers(channels)) {
+        const isOfChannel = (n: number) => n % channels === c;
+        t.deepEqual(seen.filter(isOfChannel), numbers(count).filter(isOfChannel));
+        t.deepEqual(await stored(node, `c${c}`), numbers(count).filter(isOfChannel));
+      }
+    });
+  }
+}
+
+test('while the hook is asked, pings are answered and other channels are asked about, but frames take effect in order', async (t) => {
+  const { calls, onPublish } = heldHook();
+  const node = await startApp(t, { onPublish });
+  const socket = await new TestSocket(t, `${node.url}/v1/ws`).opened();
+  for (const [ref, channel] of ['a', 'a', 'b'].entries())
+    socket.send({ type: 'publish', ref, messages: [{ channel, data: ref }] });
+  socket.send({ type: 'ping' });
+  await socket.waitFor('pong');
+  await until(() => calls.length === 2);
+  t.deepEqual(
+    calls.map(({ data }) => data),
+    [0, 2],
+  );
+  for (const { pass } of calls.toReversed()) pass();
+  await until(() => calls.length === 3);
+  calls[2]!.pass();
+  await socket.waitFor('published', 3);
+  t.deepEqual(
+    socket.of('published').map(({ ref }) => ref),
+    [0, 1, 2],
+  );
+});
+
+test('a flood of messages waits in the socket while the app gets a limited number of questions', async (t) => {
+  let [open, mostOpen, isHeld] = [0, 0, true];
+  const node = await startApp(t, {
+    userMessageRate: 0,
+    userByteRate: 0,
+    async onPublish() {
+      mostOpen = Math.max(mostOpen, ++open);
+      await until(() => !isHeld);
+      open--;
+    },
+  });
+  const socket = await new TestSocket(t, `${node.url}/v1/ws`).opened();
+  const data = 'x'.repeat(60_000);
+  for (const ref of numbers(400))
+    socket.send({
+      type: 'publish',
+      ref,
+      messages: numbers(4).map((n) => ({ channel: `c${ref}.${n}`, data: n === 0 ? data : n })),
+    });
+  await until(() => open === LIMITS.appCallsPerClient);
+  t.true(socket.ws.bufferedAmount > 0);
+  isHeld = false;
+  await socket.waitFor('published', 400);
+  t.is(mostOpen, LIMITS.appCallsPerClient);
+});
+
+test('the message of a client that closes its connection without waiting is stored', async (t) => {
+  const { calls, onPublish } = heldHook();
+  const node = await startApp(t, { onPublish });
+  const socket = await new TestSocket(t, `${node.url}/v1/ws`).opened();
+  socket.send({ type: 'publish', ref: 1, messages: [{ channel: 'room', data: 'bye' }] });
+  socket.ws.close();
+  await until(() => calls.length === 1 && node.stats.webSockets === 0);
+  calls[0]!.pass();
+  await until(() => node.core.sessions.admitted.size === 0);
+  t.deepEqual(await stored(node, 'room'), ['bye']);
+});
+
+test('a numbered message that is sent again is not shown to the hook again, unless it has changed', async (t) => {
+  const seen: unknown[] = [];
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${seen.push(data)}` });
+  const send = (seq: number, data: string) =>
+    post(node, '/v1/publish', { channel: 'room', publisher: 'publisher', seq, data });
+  await send(1, 'a');
+  for (const [seq, data] of [
+    [3, 'c'],
+    [4, 'd'],
+  ] as const)
+    t.is((await send(seq, data)).body.error.code, 'order');
+  for (const [seq, data] of [
+    [2, 'b'],
+    [3, 'c'],
+    [4, 'other'],
+  ] as const)
+    await send(seq, data);
+  t.deepEqual(await stored(node, 'room'), ['a 1', 'b 4', 'c 2', 'other 5']);
+});
