@@ -81,7 +81,11 @@ export class ValueChannel<T> {
     onValue: (value: T, position: string, time: number, id: string) => void,
     {
       after = 'now',
-      onGap = () => this.warn('this server has missed messages that are no longer kept'),
+      onGap = () => {
+        // a listener from `start` has not missed what was gone before
+        if (after !== 'start' || this.#newestReceivedId !== '')
+          this.warn('this server has missed messages that are no longer kept');
+      },
     }: ListenOptions = {},
   ): Promise<void> {
     const subscription = this.#node.subscribe(this.#channel, { after });
@@ -130,6 +134,33 @@ export class ValueChannel<T> {
   sendToNodes(value: T, nodes: Iterable<string>): void {
     const bytes = encode(value);
     for (const toNode of nodes) void this.#addToBatch(bytes, toNode, { keep: false, toNode }).catch(() => undefined);
+  }
+
+  /** Resolves once the nodes have received what `sendToNodes` has sent so far, or cannot be asked. */
+  async untilNodesReceived(): Promise<void> {
+    await Promise.allSettled(Array.from(this.#batches.values(), ({ sent }) => sent));
+    // every node answers this query, whatever its release and its app, and gets it over the same link as the values
+    await this.#node.presence(this.#channel).catch(() => undefined);
+  }
+
+  /**
+   * A start for `listen` that includes all values from the moment of this call. `now` is later: it is when the channel's owner
+   * learns of the listener, which may take until this node has joined its cluster.
+   */
+  async positionNow(): Promise<string> {
+    const calledAt = performance.now();
+    // listeners ignore this message; it is here to tell the time by the owner's clock
+    const { id } = await this.#node.publish(this.#channel, null);
+    const elapsedMs = Math.ceil(performance.now() - calledAt);
+    let since = Number.NEGATIVE_INFINITY;
+    for (let page = await this.#node.history(this.#channel); page.messages.length > 0; ) {
+      for (const message of page.messages.toReversed()) {
+        if (message.time < since) return message.position;
+        if (message.id === id) since = message.time - elapsedMs;
+      }
+      page = await this.#node.history(this.#channel, { before: page.messages[0]!.position });
+    }
+    return Number.isFinite(since) ? 'start' : 'now';
   }
 
   /** Resolves once the listener has received what is stored now; rejects if that takes too long. */

@@ -7,7 +7,7 @@ import { defineHooks } from 'crossws';
 import createWebSockets from 'crossws/adapters/node';
 import { WebSocket } from 'ws';
 import { createSync } from '../../lib/adapters/crossws/index.js';
-import type { Node } from '../../lib/index.js';
+import { createNode, type Node } from '../../lib/index.js';
 import { startCluster, startNode, until } from '../node/running.js';
 
 interface Client {
@@ -17,20 +17,13 @@ interface Client {
 
 /** Starts a crossws server for the node, and connects a client. All clients, which crossws calls peers, are in one chat. */
 async function startWithClient(t: ExecutionContext, node: Node): Promise<Client> {
-  const createDriver = createSync(node, { channel: 'chats' });
   const hooks = defineHooks({
     open: (peer) => peer.subscribe('chat'),
     // JSON is passed on as text, and anything else as bytes
     message: (peer, message) =>
       void peer.publish('chat', message.text().startsWith('{') ? message.text() : message.uint8Array()),
   });
-  /** Each resolves once the server gets messages from the others. */
-  const subscriptions: unknown[] = [];
-  const sync: typeof createDriver = (context) => {
-    const driver = createDriver(context);
-    return { ...driver, subscribe: (deliver) => void subscriptions.push(driver.subscribe(deliver)) };
-  };
-  const sockets = createWebSockets({ hooks, sync });
+  const sockets = createWebSockets({ hooks, sync: createSync(node, { channel: 'chats' }) });
   const server = createServer().on('upgrade', sockets.handleUpgrade).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const socket = new WebSocket(`ws://127.0.0.1:${(server.address() as AddressInfo).port}/`);
@@ -41,7 +34,7 @@ async function startWithClient(t: ExecutionContext, node: Node): Promise<Client>
     void sockets.close();
     server.close();
   });
-  await Promise.all([once(socket, 'open'), ...subscriptions]);
+  await once(socket, 'open');
   return { socket, got };
 }
 
@@ -58,6 +51,31 @@ test('text and large binary data from one peer reach the peers at all other serv
   t.deepEqual(first.got, [large]);
   t.deepEqual(second.got, [greeting]);
   t.deepEqual(third.got, [greeting, large]);
+});
+
+test('a peer gets what is published while its node still joins, but nothing from before its server', async (t) => {
+  const mount = async (seeds: string[]) => {
+    const server = createServer();
+    const node = await createNode({ server, seeds });
+    t.teardown(() => server.close());
+    t.teardown(() => node.close({ drain: false }));
+    return { node, listen: () => server.listen(0, '127.0.0.1') };
+  };
+  const { node: first, listen } = await mount([]);
+  listen();
+  const sender = createSync(first, { channel: 'chats' })({ id: 'sender' });
+  const say = async (data: string): Promise<void> => sender.publish({ namespace: '/', topic: 'chat', data });
+  for (let i = 0; i < 100; i++) await say('old');
+  // the start of a server is only known to within the duration of a publish
+  const oldAt = Date.now();
+  await until(() => Date.now() > oldAt + 2_000, 'the old messages to age');
+  const late = await mount([first.url]);
+  const { got } = await startWithClient(t, late.node);
+  const words = Array.from({ length: 120 }, (_, i) => `new ${i}`);
+  for (const word of words) await say(word);
+  late.listen();
+  await until(() => got.length >= words.length, 'the messages');
+  t.deepEqual(got, words);
 });
 
 test('a topic arrives at other servers unchanged, or is refused', async (t) => {

@@ -20,8 +20,6 @@ for (const [mode, options] of MODES) {
     const { io, url } = await serve(t, first!, { ...options, ...adapterOf(first!) });
     const got: unknown[] = [];
     await client(t, url, got);
-    // the first server has to listen already, which takes a moment if the second node owns the channel
-    await untilCounts(io.of('/'), 1);
     const late = new Server({ ...options, ...adapterOf(second!) });
     const state = { count: 0 };
     const fetched = late.fetchSockets();
@@ -73,7 +71,6 @@ for (const [mode, options] of MODES) {
     const got: unknown[] = [];
     await client(t, servers[0]!.url + name, got);
     const namespace = servers[0]!.io.of(name);
-    await untilCounts(namespace, 1);
     const visitor = await client(t, servers[1]!.url + name, []);
     await until(() => got.length === 1, 'the first event');
     visitor.disconnect();
@@ -106,7 +103,7 @@ test('a server whose node was wrongly declared failed gets events again once the
   const { io } = await serve(t, first!, adapterOf(first!));
   const got: unknown[] = [];
   await client(t, (await serve(t, second!)).url, got);
-  await untilCounts(io.of('/'), 2);
+  t.is(await io.of('/').adapter.serverCount(), 2);
   first!.emit('member', { id: second!.id, state: 'failed' });
   t.is(await io.of('/').adapter.serverCount(), 1);
   first!.emit('member', { id: second!.id, state: 'alive' });
@@ -145,7 +142,6 @@ test('events wait for a node whose server does not listen yet, and two servers o
   other.io.emit('said', 1);
   other.io.serverSideEmit('said', 2);
   http.listen(0, '127.0.0.1');
-  await untilCounts(other.io.of('/'), 2);
   early.emit('said', 3);
   await until(() => gotByOther!.includes(3) && got!.length > 0, 'the events');
   t.deepEqual([got, gotByOther], [[2], [1, 3]]);

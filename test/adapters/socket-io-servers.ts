@@ -40,7 +40,7 @@ export async function untilCounts(namespace: Namespace, count: number): Promise<
   }, `${count} servers`);
 }
 
-/** Starts three servers that know each other. */
+/** Starts three servers, one after the other. */
 export async function start(
   t: ExecutionContext,
   options: Partial<ServerOptions> = {},
@@ -56,7 +56,6 @@ export async function start(
     servers.push(io);
     urls.push(url);
   }
-  for (const io of servers) await untilCounts(io.of('/'), nodes.length);
   return { nodes, servers, urls };
 }
 

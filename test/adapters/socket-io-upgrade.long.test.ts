@@ -23,6 +23,7 @@ for (const [mode, options] of MODES) {
     const sockets = await Promise.all(servers.map(({ url }, index) => client(t, url, got[index]!)));
     for (const socket of sockets) socket.on('ask', (answer) => answer('client'));
     for (const { io } of servers) io.on('ask', (answer) => answer('server'));
+    // the released adapter lets clients in before the servers know each other
     for (const { io } of servers) await untilCounts(io.of('/'), 2);
     for (const [index, { io }] of servers.entries()) {
       // the new adapter adds a field to such an event

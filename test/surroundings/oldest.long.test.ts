@@ -15,7 +15,7 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
 import { createAdapter } from '../../lib/adapters/socket.io/index.js';
-import { client, untilCounts } from '../adapters/socket-io-servers.js';
+import { client } from '../adapters/socket-io-servers.js';
 import { ROOT } from '../architecture/sources.js';
 import { testsThatNeed } from '../needs.js';
 import { startCluster, until } from '../node/running.js';
@@ -84,13 +84,11 @@ testWithOldest('Socket.IO 4.0 sends events and requests to other servers', async
   t.teardown(() => io.close());
   const got: unknown[] = [];
   await client(t, `http://127.0.0.1:${(http.address() as AddressInfo).port}`, got);
-  await untilCounts(io.of('/'), 1);
   const other = new Server({ adapter: createAdapter(second!) });
   other.emit('said', 'text');
   other.emit('said', Buffer.from('bytes'));
   await until(() => got.length === 2, 'the events');
   t.deepEqual(got, ['text', Buffer.from('bytes')]);
-  await untilCounts(other.of('/'), 2);
   t.is((await other.fetchSockets()).length, 1);
 });
 

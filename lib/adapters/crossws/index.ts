@@ -11,22 +11,33 @@ export interface SyncOptions {
   readonly channel?: string;
 }
 
+type Sent = readonly [from: string, SyncMessage];
+
 export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}): SyncAdapter {
   return ({ id }) => {
-    const messages = new ValueChannel<readonly [from: string, SyncMessage]>(node, channel);
+    const messages = new ValueChannel<Sent>(node, channel);
+    let isClosed = false;
     return {
-      subscribe: (deliver) =>
-        messages.listen(([from, message]) => {
+      async subscribe(deliver) {
+        // crossws lets peers in without waiting for this, so they get later what is published meanwhile
+        const after = await messages.positionNow().catch(() => 'now');
+        if (isClosed) return;
+        const onValue = ([from, message]: Sent): void => {
           // subscribers of this server already have the message
           if (from !== id) deliver(message);
-        }),
+        };
+        await messages.listen(onValue, { after });
+      },
       async publish(message) {
         // other servers would get another name, and so deliver the message to the wrong peers
         if (hasHalfPair(`${message.namespace} ${message.topic}`))
           throw new HalodError('bad-request', 'a topic or namespace must not contain half of a surrogate pair');
         await messages.send([id, message]);
       },
-      close: () => messages.close(),
+      close() {
+        isClosed = true;
+        messages.close();
+      },
     };
   };
 }

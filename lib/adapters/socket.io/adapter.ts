@@ -16,6 +16,7 @@ import {
 } from 'socket.io-adapter';
 import type { Node } from '../../index.js';
 import { encode, type Received, ValueChannel } from '../value-channel.js';
+import { Admission, type Entrance } from './admission.js';
 import { ClientCounts } from './client-counts.js';
 import { EmptyRooms, type RoomNote } from './empty-rooms.js';
 import { broadcastLocally } from './local-broadcast.js';
@@ -55,8 +56,16 @@ interface RoomsMessage {
   readonly note: RoomNote;
 }
 
+/** A heartbeat that a new server sends straight to all nodes. Their servers answer in the same way. */
+interface Introduction {
+  readonly uid: string;
+  readonly nsp: string;
+  readonly type: MessageType.HEARTBEAT;
+  readonly isNew: boolean;
+}
+
 type Broadcast = Extract<ClusterMessage, { type: MessageType.BROADCAST }>;
-type Message = ClusterMessage | ClusterResponse | RoomsMessage;
+type Message = ClusterMessage | ClusterResponse | RoomsMessage | Introduction;
 type RestoredSession = Awaited<ReturnType<ClusterAdapterWithHeartbeat['restoreSession']>>;
 
 /** The type of packets that carry an event, in the protocol of Socket.IO. */
@@ -71,6 +80,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   declare protected uid: string;
   readonly #channel: ValueChannel<Message>;
   readonly #servers: Servers;
+  readonly #admission: Admission;
   /** What this server has sent before it has its id and receives messages; null from then on. */
   #waiting: (() => void)[] | null = [];
   #closing: Promise<void> | null = null;
@@ -94,6 +104,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#channel = new ValueChannel(node, channel);
     const recovery = this.nsp.server.opts?.connectionStateRecovery;
     this.#sessions = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
+    this.#admission = new Admission(namespace as Entrance);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
     this.#servers = new Servers(node, channel, {
       listed: () => this.#listed.keys(),
@@ -112,8 +123,16 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     if (waiting === null) return;
     this.#waiting = null;
     this.uid = this.#servers.idWith(this.uid);
-    if (this.#closing === null) this.#servers.start();
+    if (this.#closing === null) {
+      this.#introduce(this.#servers.start(), true);
+      void this.#channel.untilNodesReceived().then(() => this.#admission.open());
+    }
     for (const send of waiting) send();
+  }
+
+  /** The stored greeting may take much longer, because its channel moves when a node joins. */
+  #introduce(nodes: Iterable<string>, isNew: boolean): void {
+    this.#channel.sendToNodes({ uid: this.uid, nsp: this.nsp.name, type: MessageType.HEARTBEAT, isNew }, nodes);
   }
 
   /** The constructor starts the adapter, because Socket.IO only calls this method since version 4.8.2. */
@@ -128,6 +147,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   async #close(): Promise<void> {
     super.close();
     this.#servers.close();
+    this.#admission.open();
     await Promise.race([this.#farewell.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
     if (this.#waiting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
@@ -270,6 +290,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   override async restoreSession(pid: string, offset: string): Promise<RestoredSession> {
+    // a recovered client may skip the middleware
+    await this.#admission.opened();
     const session = await this.#sessions?.take(pid).catch(() => undefined);
     if (session === undefined) return null as unknown as RestoredSession;
     // wait for events that the client may already have but this server has yet to receive, so that it does not send them again
@@ -345,6 +367,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     // without state recovery, the clients of this server already have its own events
     if (sender === this.uid && this.#sessions === null) return;
     if (message.type === 'rooms') return this.#emptyRooms.onNote(sender, original(message.note));
+    if ('isNew' in message && message.isNew && this.#closing === null) this.#introduce([nodeOf(sender)], false);
     if ('data' in message) message.data = original(message.data);
     if (message.type === MessageType.INITIAL_HEARTBEAT) this.#servers.onGreeting(sender);
     if (message.type === MessageType.ADAPTER_CLOSE) this.#servers.onClosed(sender);

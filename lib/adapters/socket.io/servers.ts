@@ -64,10 +64,11 @@ export class Servers implements NodeWatcher {
     return `${this.#node.id}${this.#nodes.run}${random}`;
   }
 
-  /** Called once this server receives messages. */
-  start(): void {
+  /** Called once this server receives messages. Returns the nodes that may have other servers. */
+  start(): Iterable<string> {
     this.#hasStarted = true;
     this.#greet();
+    return this.#nodes.alive;
   }
 
   close(): void {
