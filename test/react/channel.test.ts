@@ -284,6 +284,26 @@ test.serial('a change of one key among thousands neither copies the others nor c
   t.deepEqual([...keys.state], [...state]);
 });
 
+// React has `Activity` since version 19.2
+if (React.Activity) {
+  test.serial(
+    'a component that is hidden and shown again does not keep the error of its earlier subscription',
+    async (t) => {
+      let isAllowed = false;
+      const inMode = (mode: 'visible' | 'hidden') =>
+        createElement(React.Activity, { mode } as never, createElement(List, {}));
+      const room = await open(t, inMode('visible'), 0, { authorize: () => isAllowed });
+      await untilShows(t, room, 'closed ');
+      await room.show(inMode('hidden'));
+      await act(() => new Promise((resolve) => setTimeout(resolve)));
+      isAllowed = true;
+      await room.show(inMode('visible'));
+      await untilShows(t, room, 'connected ');
+      t.is(channel.error, undefined);
+    },
+  );
+}
+
 test.serial('a provider with a URL connects once, and disconnects when the page is gone', async (t) => {
   const node = await createNode({ port: 0, history: 2_000 });
   t.teardown(() => node.close());
