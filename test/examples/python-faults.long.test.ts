@@ -3,7 +3,7 @@ import type { ExecutionContext } from 'ava';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { testWithPython } from '../needs.js';
 import { PATIENCE_MS, startCluster } from '../process/started.js';
-import { type Program, python } from './python.js';
+import { type PythonProgram, python } from './python.js';
 
 const CHANNELS = ['a', 'b', 'c', '@worker'];
 const COUNT = 400;
@@ -17,7 +17,7 @@ for n in range(${COUNT}):
         while len(halod.history("go")) < n // 100: time.sleep(0.02)
     halod.publish(${JSON.stringify(CHANNELS)}[n % 4], n)`;
 
-function work(t: ExecutionContext, urls: readonly string[], after: string): Program {
+function work(t: ExecutionContext, urls: readonly string[], after: string): PythonProgram {
   const code = `for m in halod.subscribe("a", "b", "c", user="worker", after="${after}"): say([m["channel"], m["data"], m["position"]])`;
   return python(t, urls, code);
 }

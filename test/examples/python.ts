@@ -24,7 +24,7 @@ def raised(call):
     except HalodError as error: return error
 `;
 
-export interface Program {
+export interface PythonProgram {
   /** What it has passed to `say` so far. */
   readonly said: unknown[];
   /** Resolves with all that it has said. */
@@ -32,7 +32,7 @@ export interface Program {
   kill(): Promise<unknown>;
 }
 
-export function python(t: ExecutionContext, urls: readonly string[], code: string, folder = CLIENT_FOLDER): Program {
+export function python(t: ExecutionContext, urls: readonly string[], code: string, folder = CLIENT_FOLDER): PythonProgram {
   const child = spawn('python3', ['-u', '-c', PRELUDE + code, ...urls], {
     env: { ...process.env, PYTHONPATH: folder, PYTHONDONTWRITEBYTECODE: '1' },
     stdio: ['ignore', 'pipe', 'inherit'],
