@@ -143,26 +143,6 @@ export class ValueChannel<T> {
     await this.#node.presence(this.#channel).catch(() => undefined);
   }
 
-  /**
-   * A start for `listen` that includes all values from the moment of this call. `now` is later: it is when the channel's owner
-   * learns of the listener, which may take until this node has joined its cluster.
-   */
-  async positionNow(): Promise<string> {
-    const calledAt = performance.now();
-    // listeners ignore this message; it is here to tell the time by the owner's clock
-    const { id } = await this.#node.publish(this.#channel, null);
-    const elapsedMs = Math.ceil(performance.now() - calledAt);
-    let since = Number.NEGATIVE_INFINITY;
-    for (let page = await this.#node.history(this.#channel); page.messages.length > 0; ) {
-      for (const message of page.messages.toReversed()) {
-        if (message.time < since) return message.position;
-        if (message.id === id) since = message.time - elapsedMs;
-      }
-      page = await this.#node.history(this.#channel, { before: page.messages[0]!.position });
-    }
-    return Number.isFinite(since) ? 'start' : 'now';
-  }
-
   /** Resolves once the listener has received what is stored now; rejects if that takes too long. */
   async untilCaughtUp(): Promise<void> {
     const missing = await this.#node.history(this.#channel, { after: this.#subscription!.position, limit: 1 });

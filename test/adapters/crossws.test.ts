@@ -7,8 +7,9 @@ import { defineHooks } from 'crossws';
 import createWebSockets from 'crossws/adapters/node';
 import { WebSocket } from 'ws';
 import { createSync } from '../../lib/adapters/crossws/index.js';
-import { createNode, type Node } from '../../lib/index.js';
+import type { Node } from '../../lib/index.js';
 import { startCluster, startNode, until } from '../node/running.js';
+import { startWithLateNode } from './late-node.js';
 
 interface Client {
   readonly socket: WebSocket;
@@ -53,29 +54,17 @@ test('text and large binary data from one peer reach the peers at all other serv
   t.deepEqual(third.got, [greeting, large]);
 });
 
-test('a peer gets what is published while its node still joins, but nothing from before its server', async (t) => {
-  const mount = async (seeds: string[]) => {
-    const server = createServer();
-    const node = await createNode({ server, seeds });
-    t.teardown(() => server.close());
-    t.teardown(() => node.close({ drain: false }));
-    return { node, listen: () => server.listen(0, '127.0.0.1') };
-  };
-  const { node: first, listen } = await mount([]);
-  listen();
-  const sender = createSync(first, { channel: 'chats' })({ id: 'sender' });
-  const say = async (data: string): Promise<void> => sender.publish({ namespace: '/', topic: 'chat', data });
-  for (let i = 0; i < 100; i++) await say('old');
-  // the start of a server is only known to within the duration of a publish
-  const oldAt = Date.now();
-  await until(() => Date.now() > oldAt + 2_000, 'the old messages to age');
-  const late = await mount([first.url]);
-  const { got } = await startWithClient(t, late.node);
-  const words = Array.from({ length: 120 }, (_, i) => `new ${i}`);
-  for (const word of words) await say(word);
-  late.listen();
-  await until(() => got.length >= words.length, 'the messages');
-  t.deepEqual(got, words);
+test('a peer gets what is published while its node still joins', async (t) => {
+  const { first, late, join } = await startWithLateNode(t);
+  const { got } = await startWithClient(t, late);
+  await createSync(first, { channel: 'chats' })({ id: 'sender' }).publish({
+    namespace: '/',
+    topic: 'chat',
+    data: 'hi',
+  });
+  join();
+  await until(() => got.length > 0, 'the message');
+  t.deepEqual(got, ['hi']);
 });
 
 test('a topic arrives at other servers unchanged, or is refused', async (t) => {

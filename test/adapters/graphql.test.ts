@@ -4,6 +4,7 @@ import test from 'ava';
 import { buildSchema, type ExecutionResult, parse, subscribe } from 'graphql';
 import { type ChannelPubSub, channelOf, createPubSub, type TriggerOptions } from '../../lib/adapters/graphql/index.js';
 import { startCluster, startNode, until, within } from '../node/running.js';
+import { startWithLateNode } from './late-node.js';
 
 const schema = buildSchema('type Query { rooms: Int } type Subscription { said(room: String!): String }');
 
@@ -84,4 +85,22 @@ test('any text is a trigger of its own', async (t) => {
     got,
     triggers.map((trigger, index) => [trigger, index]),
   );
+});
+
+test('a subscription at a node that still joins gets what is published meanwhile, but nothing older', async (t) => {
+  const { first, late, join } = await startWithLateNode(t);
+  const publisher = createPubSub(first);
+  await publisher.publish('said', 'old');
+  // the moment of a subscription is only known to within a round trip
+  const agedAt = Date.now() + 2_000;
+  await until(() => Date.now() > agedAt, 'the payload to age');
+  const got: unknown[] = [];
+  const subscribed = createPubSub(late).subscribe('said', (payload) => got.push(payload));
+  // more than a page of history
+  const numbers = Array.from({ length: 120 }, (_, i) => i);
+  for (const n of numbers) await publisher.publish('said', n);
+  join();
+  await subscribed;
+  await until(() => got.length >= numbers.length, 'the payloads');
+  t.deepEqual(got, numbers);
 });

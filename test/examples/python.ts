@@ -32,7 +32,12 @@ export interface PythonProgram {
   kill(): Promise<unknown>;
 }
 
-export function python(t: ExecutionContext, urls: readonly string[], code: string, folder = CLIENT_FOLDER): PythonProgram {
+export function python(
+  t: ExecutionContext,
+  urls: readonly string[],
+  code: string,
+  folder = CLIENT_FOLDER,
+): PythonProgram {
   const child = spawn('python3', ['-u', '-c', PRELUDE + code, ...urls], {
     env: { ...process.env, PYTHONPATH: folder, PYTHONDONTWRITEBYTECODE: '1' },
     stdio: ['ignore', 'pipe', 'inherit'],

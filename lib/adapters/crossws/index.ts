@@ -4,6 +4,8 @@
  */
 import type { SyncAdapter, SyncMessage } from 'crossws/sync';
 import { HalodError, type Node } from '../../index.js';
+import { positionNow } from '../position-now.js';
+import { privateName } from '../private-name.js';
 import { hasHalfPair, ValueChannel } from '../value-channel.js';
 
 export interface SyncOptions {
@@ -20,7 +22,7 @@ export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}
     return {
       async subscribe(deliver) {
         // crossws lets peers in without waiting for this, so they get later what is published meanwhile
-        const after = await messages.positionNow().catch(() => 'now');
+        const after = await positionNow(node, privateName(channel));
         if (isClosed) return;
         const onValue = ([from, message]: Sent): void => {
           // subscribers of this server already have the message

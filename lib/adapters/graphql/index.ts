@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { PubSubEngine } from 'graphql-subscriptions';
 import type { Node } from '../../index.js';
+import { isJoining, positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
 import { warn } from '../warn.js';
 
@@ -41,6 +42,9 @@ export class ChannelPubSub extends PubSubEngine {
     onPayload: (payload: T) => void,
     { onError = ({ message }) => warn(this.#node, message), ...start }: ListenerOptions = {},
   ): Promise<number> {
+    // GraphQL does not tell a client when its subscription is active
+    if (isJoining(this.#node) && !start.last && (start.after ?? 'now') === 'now')
+      start = { after: await positionNow(this.#node, channelOf(trigger)) };
     const subscription = this.#node.subscribe(channelOf(trigger), start);
     // a subscriber that asks for the newest payloads, or for all that are kept, does not miss the ones before them
     let hasBegun = !start.last && start.after !== 'start';
