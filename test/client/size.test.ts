@@ -80,10 +80,10 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 24 kB with its transports, and than 29 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 25 kB with its transports, and than 29 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
-  t.true(withHttp.first < 24_000);
+  t.true(withHttp.first < 25_000);
   t.true(whole.first < 29_000);
 });
 

@@ -184,7 +184,7 @@ export class ChannelReaders {
     // an earlier message is missing: read again from before it, and after several attempts report a gap
     if (result === 'hole') {
       if (!reader.isHolePermanent) return this.#subscribeOn(c, reader, reader.rewindTo);
-      reader.allowJump(m.publisher!);
+      reader.allowJump();
       this.#ports.onGap({ channel: m.channel, reason: 'lost', position: reader.position }, reader.rewindTo);
       result = reader.check(m);
     }

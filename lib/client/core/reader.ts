@@ -4,8 +4,10 @@
  */
 import { isStartWord } from '../../wire/after.js';
 import type { After, GapReason, WireMessage } from '../../wire/client.js';
+import { identityOf } from '../../wire/identity.js';
 import { hasContent } from '../../wire/message-kind.js';
 import { entryOfPosition } from '../../wire/position.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ChannelMembers } from './channel-members.js';
 import { CLIENT_LIMITS, NEVER, remember } from './limits.js';
 import type { ExportedChannel } from './ports.js';
@@ -20,6 +22,13 @@ interface PublisherProgress {
   readonly position: string;
   /** `#gapCount` at that time. If it has not changed since, the next message must be `seq` + 1. */
   gapCount: number;
+}
+
+/** Where and when a message with an id of its own was stored. */
+interface KnownId {
+  /** '' if that is unknown; null for a deletion, whose id no clearing frees. */
+  readonly log: string | null;
+  readonly time?: number;
 }
 
 export class ChannelReader {
@@ -49,9 +58,10 @@ export class ChannelReader {
   #vector = new PositionVector();
   /** Needed because an empty channel has a position too, although its vector is empty. */
   #isPositionKnown = false;
+  /** By `identityOf` the user and the publisher. */
   readonly #publishers = new Map<string, PublisherProgress>();
-  /** The latest message ids, except default ones, `<publisher>.<seq>`. Each with its log, '' if that is unknown; null for a deletion. */
-  readonly #ids = new Map<string, string | null>();
+  /** The latest messages, by `identityOf` their user and id, except those with the default id `<publisher>.<seq>`. */
+  readonly #ids = new Map<string, KnownId>();
   /** Number of gaps so far. After each, the `seq` of every publisher may jump once. */
   #gapCount = 0;
   /** The last hole found, after message `seq` of `publisher`, and how often it was found. */
@@ -61,7 +71,7 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, '');
+    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '' });
   }
 
   /** Sets the start, and forgets any earlier progress. */
@@ -105,12 +115,13 @@ export class ChannelReader {
     // it is not stored, so there is no entry to recognise it by
     if (m.keep === false) return 'new';
     const { log, s } = entryOfPosition(m.position);
-    const { publisher, seq } = m;
-    const progress = publisher === undefined ? undefined : this.#publishers.get(publisher);
+    const { seq } = m;
+    const publisher = identityOf(m.user, m.publisher ?? '');
+    const progress = this.#publishers.get(publisher);
     let isOld = s <= this.#vector.lastEntryOf(log);
     if (progress !== undefined && seq !== undefined) {
       isOld = seq <= progress.seq;
-      if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher!, progress);
+      if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher, progress);
     }
     if (isOld || this.#hasId(m, log)) {
       // it may come from another log or publisher session than the first time, so update position and progress
@@ -123,7 +134,7 @@ export class ChannelReader {
 
   /** The history was deleted, so new messages may have the ids of earlier ones. */
   freeIds(keepsKnownLogs = false): void {
-    for (const [id, log] of this.#ids) if (log === '' || (log && !keepsKnownLogs)) this.#ids.delete(id);
+    for (const [id, { log }] of this.#ids) if (log === '' || (log && !keepsKnownLogs)) this.#ids.delete(id);
   }
 
   /** Records that the reader has the message. Returns the position after it. */
@@ -131,8 +142,15 @@ export class ChannelReader {
     if (m.keep === false) return this.position;
     const { log, s } = entryOfPosition(m.position);
     const position = this.#vector.advance(m.position, log, s);
-    if (m.publisher !== undefined && m.seq !== undefined) this.#noteProgress(m.publisher, m.seq, position);
-    if (!hasDerivedId(m)) remember(this.#ids, m.id, m.delete ? null : log, CLIENT_LIMITS.idsPerChannel);
+    if (m.publisher !== undefined && m.seq !== undefined)
+      this.#noteProgress(identityOf(m.user, m.publisher), m.seq, position);
+    if (!hasDerivedId(m))
+      remember(
+        this.#ids,
+        identityOf(m.user, m.id),
+        { log: m.delete ? null : log, time: m.time },
+        CLIENT_LIMITS.idsPerChannel,
+      );
     return position;
   }
 
@@ -159,9 +177,9 @@ export class ChannelReader {
     this.#gapCount++;
   }
 
-  /** Messages of this publisher are lost, so its `seq` may jump once. */
-  allowJump(publisher: string): void {
-    const progress = this.#publishers.get(publisher);
+  /** The messages in the last hole are lost, so the `seq` of their publisher may jump once. */
+  allowJump(): void {
+    const progress = this.#publishers.get(this.#hole.publisher);
     // differs from every `#gapCount`, so `check` accepts a jump
     if (progress !== undefined) progress.gapCount = -1;
   }
@@ -175,10 +193,11 @@ export class ChannelReader {
   export(unread: readonly WireMessage[] = []): ExportedChannel {
     const marks = new Map([...this.#publishers].map(([publisher, progress]) => [publisher, progress.seq]));
     const ids = new Set(this.#ids.keys());
-    for (const { id, publisher, seq } of unread) {
-      ids.delete(id);
+    for (const { id, user, seq, ...message } of unread) {
+      const publisher = identityOf(user, message.publisher ?? '');
+      ids.delete(identityOf(user, id));
       // the comparison is false for a message without a number
-      if (seq! <= marks.get(publisher!)!) marks.set(publisher!, seq! - 1);
+      if (seq! <= marks.get(publisher)!) marks.set(publisher, seq! - 1);
     }
     return { position: positionBefore(unread) ?? this.resumeAfter, marks: [...marks], ids: [...ids] };
   }
@@ -192,11 +211,15 @@ export class ChannelReader {
 
   /** Whether the reader has the message, by its id. For another session's `<publisher>.<seq>`, that session's progress tells. */
   #hasId(m: WireMessage, log: string): boolean {
-    // an owner puts an id into its log again only if the id is free
-    if (this.#ids.has(m.id)) return m.seq !== undefined || this.#ids.get(m.id) !== log;
+    const known = this.#ids.get(identityOf(m.user, m.id));
+    if (known !== undefined) {
+      // an owner puts an id into its log again only if the id is free, as it may be some time after its message was removed
+      const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
+      return isNear && (m.seq !== undefined || known.log !== log);
+    }
     if (hasDerivedId(m)) return false;
     const dot = m.id.lastIndexOf('.');
-    const progress = dot < 0 ? undefined : this.#publishers.get(m.id.slice(0, dot));
+    const progress = dot < 0 ? undefined : this.#publishers.get(identityOf(m.user, m.id.slice(0, dot)));
     return progress !== undefined && Number(m.id.slice(dot + 1)) <= progress.seq;
   }
 

@@ -3,6 +3,8 @@
  * recognises repeated messages, and refuses those that skip a number (R4 in docs/design/channels.md). A single producer needs no map.
  */
 
+import { identityOf } from '../../wire/identity.js';
+
 /** What is remembered of one publisher session in one channel. */
 export interface Producer {
   readonly user: string;
@@ -33,7 +35,7 @@ export class Producers {
   find(user: string, publisher: string, now: number): Producer | undefined {
     const latest = this.#latest;
     const isLatest = latest !== null && latest.publisher === publisher && latest.user === user;
-    const known = isLatest ? latest : this.#all?.get(keyOf(user, publisher));
+    const known = isLatest ? latest : this.#all?.get(identityOf(user, publisher));
     if (known === undefined) return undefined;
     known.seenAt = now;
     this.#latest = known;
@@ -43,15 +45,15 @@ export class Producers {
   add(user: string, publisher: string, now: number): Producer {
     const producer: Producer = { user, publisher, seq: 0, removedSeq: 0, removedStamp: 0, seenAt: now };
     if (this.#latest !== null) {
-      this.#all ??= new Map([[keyOf(this.#latest.user, this.#latest.publisher), this.#latest]]);
-      this.#all.set(keyOf(user, publisher), producer);
+      this.#all ??= new Map([[identityOf(this.#latest.user, this.#latest.publisher), this.#latest]]);
+      this.#all.set(identityOf(user, publisher), producer);
     }
     this.#latest = producer;
     return producer;
   }
 
   forget(producer: Producer): void {
-    this.#all?.delete(keyOf(producer.user, producer.publisher));
+    this.#all?.delete(identityOf(producer.user, producer.publisher));
     if (this.#all?.size === 0) this.#all = null;
     if (this.#latest === producer) this.#latest = this.#all?.values().next().value ?? null;
   }
@@ -72,9 +74,4 @@ export function recordRemoved(producer: Producer, seq: number, stamp: number): v
 /** Whether an entry repeats a removed message: its number was removed, but its stamp is later than any that was removed. */
 export function isDuplicateOfRemoved(producer: Producer, seq: number, stamp: number): boolean {
   return seq <= producer.removedSeq && stamp > producer.removedStamp;
-}
-
-function keyOf(user: string, publisher: string): string {
-  // others could publish under a name that they see, so the key has the user too; a publisher's name has no spaces
-  return user === '' ? publisher : `${publisher} ${user}`;
 }

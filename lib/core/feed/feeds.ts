@@ -8,6 +8,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { FanOut } from '../audience.js';
 import { hashOfId, RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
@@ -42,6 +43,7 @@ export class Feeds {
   readonly #queue = new FeedQueue();
   /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
   readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
+  #idsForgottenAt = 0;
   #lastIdSeed = 0;
   #lastStreamId = 0;
   /** The latest time that a caller has passed, for work that continues in slices. */
@@ -242,6 +244,11 @@ export class Feeds {
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
     this.#calledAt = now;
+    // after `idTtlMs`, a new message may have the id of one that retention has removed
+    if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs / 2) {
+      this.#idsForgottenAt = now;
+      this.#delivered.forgetEarlier();
+    }
     for (const feed of this.#requested) {
       if (feed.upstream.kind === 'requested' && !isOverdue(feed.upstream, now)) break;
       this.#requested.delete(feed);
