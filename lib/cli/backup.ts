@@ -8,8 +8,8 @@ import { rename, rm } from 'node:fs/promises';
 import { Readable, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { isLive } from '../core/membership/types.js';
-import { NewerFormatError, parseHeader } from '../node/store/header.js';
-import { filterHeader } from '../node/store/records.js';
+import { headerOf, NewerFormatError, parseHeader } from '../node/store/header.js';
+import { frameOf, replaceHeader } from '../node/store/records.js';
 import { CommandError, EXIT } from './failure.js';
 import { formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, getCluster, nodeUrl, openStream } from './request.js';
@@ -46,14 +46,13 @@ async function writeHistory(
   async function* parts(): AsyncGenerator<Uint8Array> {
     for (const [i, url] of urls.entries()) {
       const answer = await openStream({ ...options, node: url }, '/v1/backup');
-      const keepsHeader = (header: Uint8Array): boolean => {
-        // records of a later format must not end up behind the header of an earlier one
-        if (parseHeader(header, `the history of ${url}`) === null)
-          throw new CommandError('damaged', `${url} did not answer with a backup`);
-        // the file has one header, that of the first node
-        return i === 0;
+      const replace = (record: Uint8Array): Uint8Array => {
+        const header = parseHeader(record, `the history of ${url}`);
+        if (header === null) throw new CommandError('damaged', `${url} did not answer with a backup`);
+        // the file has one header, with the newest format that a node may have sent; format 1 needs its own for the conversion
+        return i > 0 ? new Uint8Array(0) : frameOf(header.records === null ? record : headerOf(header));
       };
-      for await (const part of filterHeader(answer, keepsHeader)) {
+      for await (const part of replaceHeader(answer, replace)) {
         bytes += part.length;
         yield part;
       }

@@ -98,7 +98,7 @@ export class ChannelState {
   #apply(message: WireMessage): boolean {
     if (message.delete) {
       const deleted = [...this.#newest.values()].filter(
-        (value) => value.id === message.data && isBefore(value, message),
+        (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
       );
       for (const value of deleted) this.#apply({ ...value, data: null });
       return deleted.length > 0;

@@ -13,6 +13,8 @@ export interface ParsedChannelOptions {
   /** Milliseconds. */
   readonly historyAge?: number;
   readonly keys?: number;
+  /** Milliseconds. */
+  readonly keyAge?: number;
   readonly presence?: boolean;
 }
 
@@ -22,6 +24,7 @@ const KINDS: Readonly<Record<string, OptionKind>> = {
   historyAge: duration(SECOND, YEAR),
   historyAgeMs: integer(SECOND, YEAR),
   keys: integer(0, LIMITS.keysMax),
+  keyAge: duration(SECOND, YEAR),
   presence: flag,
 };
 

@@ -57,6 +57,9 @@ export interface ChannelOptions {
   readonly 'history-age'?: number | string;
   /** How many keys the channel keeps. By default the node's `keys`. */
   readonly keys?: number;
+  /** A key is removed this long after it was last set: seconds, or text such as `7d`. By default keys do not expire. */
+  readonly keyAge?: number | string;
+  readonly 'key-age'?: number | string;
   /** Checks the data of clients' messages before they are stored. */
   readonly schema?: StandardSchema;
   /** Whether clients may ask who reads the channel. The default is true. */

@@ -42,6 +42,12 @@ export class ClusterClock {
     return false;
   }
 
+  /** How far the clock of a peer is ahead of this one, at most. One that is further off is about to be corrected. */
+  get aheadMs(): number {
+    const known = [...this.#peers.values()].map(({ aheadMs }) => aheadMs ?? 0);
+    return Math.min(WRONG_BY_MS, Math.max(0, ...known));
+  }
+
   /** Follows this machine's wall clock while that is less than a second away. */
   tick(now: number): void {
     const wall = this.#wallNow();

@@ -32,7 +32,7 @@ import type { Session } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
 import type { Slices } from './slices.js';
-import { type AppendRequest, refusal } from './types.js';
+import { type AppendRequest, refusal, SLOT_MOVED } from './types.js';
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */
 const CLUSTER_SEARCH_MS = 1_000;
@@ -191,7 +191,8 @@ export class Core {
     this.#isStopped = true;
     const { channels, publishRouter, queries, presence, revocationSpread } = this.#parts;
     channels.expirePublishes();
-    for (const part of [publishRouter, queries, revocationSpread]) part.tick(Number.POSITIVE_INFINITY);
+    publishRouter.expireAll();
+    for (const part of [queries, revocationSpread]) part.tick(Number.POSITIVE_INFINITY);
     presence.expireQueries();
     this.slices.stop();
   }
@@ -228,7 +229,7 @@ export class Core {
     wire: number = WIRE_VERSIONS.wire,
   ): void {
     this.#inbox.onPeerReset(peer, now);
-    this.channels.onPeerUp(peer, generation, now);
+    this.channels.onPeerUp(peer, generation, now, wire);
     this.#parts.network.onLinkUp(peer, wire, now);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
@@ -263,7 +264,7 @@ export class Core {
       const hasSameTable = frame.iteration === this.placement.table.iteration;
       for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
       this.membership.onDigest(peer, frame.viewDigest, now);
-      if (hasSameTable) this.#sharedIteration = frame.iteration;
+      if (hasSameTable) this.#onSameTable(peer, frame.iteration, now);
       // a message that was routed by another table may have come to the wrong node, so find out at once why the tables differ
       else if (frame.messages.some((message) => (message[0] as number) >= ROUTING_FROM))
         this.membership.compareViews(peer, frame.viewDigest, now);
@@ -275,6 +276,11 @@ export class Core {
       this.#ports.closeLink(peer, 'misbehaved', reason, isExpected ? undefined : error);
     }
     this.#afterInput(now);
+  }
+
+  #onSameTable(peer: NodeId, iteration: string, now: number): void {
+    this.#sharedIteration = iteration;
+    this.channels.onSameTable(peer, now);
   }
 
   /** A frame that proves to this `generation` of `peer` that a later one has replaced it; null if this node knows of none. */
@@ -309,6 +315,7 @@ export class Core {
   setKeyAsOwner(request: AppendRequest, now: number): void {
     if (this.#isStopped) return request.done(refusal('draining'));
     if (this.#parts.network.hasOldPeer) return request.done(refusal('not-upgraded'));
+    if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
     this.channels.append({ ...request, entry: newEntry(request) }, now);
     this.#requestFlush();
   }

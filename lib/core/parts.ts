@@ -29,7 +29,7 @@ import { RemoteReads } from './history/remote-reads.js';
 import { Lifecycle } from './lifecycle.js';
 import { Membership } from './membership/membership.js';
 import { expectsNoOthers, leavingMembers, MemberMemory } from './membership/memory.js';
-import type { MembershipOptions } from './membership/options.js';
+import { leaseMsOf, type MembershipOptions } from './membership/options.js';
 import { isLive } from './membership/types.js';
 import { PeerNetwork } from './peer-network.js';
 import { Placement } from './placement.js';
@@ -237,7 +237,11 @@ export class Parts {
   #createChannels(startsAlone: boolean): Channels {
     const ports = this.#ports;
     return new Channels(
-      { ...this.#options.channels, slots: this.#options.table.slots },
+      {
+        ...this.#options.channels,
+        slots: this.#options.table.slots,
+        leaseMs: leaseMsOf(this.#options.membership.timing),
+      },
       { id: this.#options.membership.id, generation: this.#options.membership.generation },
       {
         send: (to, message) => {
@@ -249,10 +253,13 @@ export class Parts {
         journal: ports.journal,
         commits: ports.commits,
         timeAt: (now) => this.clock.at(now),
+        aheadMs: () => this.clock.aheadMs,
         isTimeKnown: () => startsAlone || this.clock.wasCompared,
         slotOf: (channel) => slotOf(channel, this.#options.table.slots),
         hasReaders: (channel) => this.feeds.hasReaders(channel),
-        hasGone: (...args) => this.presence.hasGone(...args),
+        presenceOf: (...args) => this.presence.presenceOf(...args),
+        isRefusing: (peer) => this.network.isRefusing(peer),
+        onLeaseLost: () => this.publishRouter.expireAll(),
         deliver: (channel, entries, now) => this.feeds.onEntries(channel, entries, now),
         gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
@@ -305,7 +312,8 @@ export class Parts {
       ...feedPorts,
       owns: (slot) => this.channels.owns(slot),
       hasOldPeer: () => this.network.hasOldPeer,
-      hasJustWoken: (now) => this.channels.hasJustWoken(now),
+      isOutOfTouch: (now) => this.channels.lease.isLost(now),
+      hasFailed: (peer) => this.membership.get(peer)?.state === 'failed',
       append: (request, now) => {
         this.earlyInterests.onPublish(request.slot);
         this.channels.append(request, now);

@@ -27,6 +27,8 @@ export class PeerInbox {
 
   #onReplication(from: NodeId, m: ReplicationMessage, hasSameTable: boolean, now: number): void {
     const { membership, presence } = this.#parts;
+    // the answer would renew the lease of a node that has been replaced
+    if (m.type === 'ask' && m.slots.length === 0 && membership.get(from)?.state === 'failed') return;
     // A joining node must have its rosters before it takes slots over. Until then its request is dropped, and it asks again.
     if (m.type === 'ask' && membership.get(from)?.record.state === 'joining' && !presence.hasPrepared(from)) return;
     this.#parts.channels.onMessage(from, m, hasSameTable, now);

@@ -18,7 +18,7 @@ export type Data = string | Uint8Array;
 export type After = 'now' | 'start' | (string & {});
 
 /** One message to publish. `publisher` and `seq` give it a place in that publisher session's sequence in this channel. */
-export interface PublishItem extends TaggedFields {
+export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
   readonly channel: string;
   /** JSON text or bytes, which the codecs take from the `data` field of a frame. */
   readonly data: Data;
@@ -97,7 +97,7 @@ export interface PublishedResult {
 export type PublishOutcome = PublishedResult | { readonly error: ErrorBody };
 
 /** A message as JSON, the same for all transports. Publisher and seq are present if the publisher numbers its messages. */
-export interface WireMessage<T = unknown> extends KindFields, TaggedFields {
+export interface WireMessage<T = unknown> extends KindFields, Omit<TaggedFields, 'hidden'> {
   readonly id: string;
   readonly channel: string;
   readonly data: T;

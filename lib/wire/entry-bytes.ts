@@ -32,6 +32,7 @@ import {
   readUint32,
   S_AT,
   STAMP_AT,
+  stampOfVersion,
   versionOf,
   writeStamp,
   writeUint32,
@@ -329,7 +330,23 @@ export class EntryReader implements EntryBytes {
   }
 
   get version(): string {
-    return versionOf(this.stamp, this.log);
+    return this.tagged?.version ?? versionOf(this.stamp, this.log);
+  }
+
+  /** The stamp of the entry, or of the earlier value that it hides, shows again or removes. */
+  get valueStamp(): number {
+    const version = this.tagged?.version;
+    return version === undefined ? this.stamp : stampOfVersion(version);
+  }
+
+  /** The id whose deletion deletes the entry. An edit goes only with its message, because readers could not go back to earlier data. */
+  get deletedAs(): string {
+    const { tagged } = this;
+    return tagged?.replaces ?? tagged?.repeats ?? messageIdOf(this);
+  }
+
+  get lengthWithoutData(): number {
+    return this.#dataAt - this.#start;
   }
 
   get log(): LogId {
@@ -487,7 +504,8 @@ export class EntryReader implements EntryBytes {
     const entry = createEntry(this, this.tagged, channel, this.#buffer, this.#start, log, this.s, this.time, others);
     const isValid =
       (this.#flags & DATA_IS_BYTES) !== 0 || isData(this.#buffer, this.#dataAt, this.#start + this.length);
-    return isValid ? entry : withoutData(entry);
+    if (!isValid) return withoutData(entry);
+    return entry.hidden ? { ...entry, data: 'null' } : entry;
   }
 
   #name(at: number): string {

@@ -23,6 +23,8 @@ export const LOCAL_FLAGS = IS_REMOVED | IS_DUPLICATE;
 
 export const STAMP_AT = 4;
 export const S_AT = 11;
+/** The length of a stamp in a version. */
+const STAMP_CHARS = 11;
 
 /** Where an entry is. A `Buffer` of its own would be the largest object that each message leaves to the garbage collector. */
 export interface EntryBytes {
@@ -61,13 +63,33 @@ export function sAt(buffer: Buffer, start: number): number {
 
 /** Text that sorts like the entries of a channel: by stamp, then by log. */
 export function versionOf(stamp: number, log: string): string {
-  return stamp.toString(36).padStart(11, '0') + log;
+  return stamp.toString(36).padStart(STAMP_CHARS, '0') + log;
 }
 
-/** Turns a copy of an entry into the part `kept`. */
-export function markKept(buffer: Buffer, start: number): void {
-  buffer[start]! &= ~PART_MASK;
-  clearLocalFlags(buffer, start);
+/** The stamp with which a version begins. */
+export function stampOfVersion(version: string): number {
+  return Number.parseInt(version.slice(0, STAMP_CHARS), 36);
+}
+
+/**
+ * A version that is greater than this one, but smaller than that of any later entry. So what an owner has decided about one value
+ * cannot overwrite a newer value that it did not know. Of two such decisions the later one wins, by `time` in ms since 1970.
+ */
+export function versionAfter(version: string, time: number): string {
+  // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
+  const previous = version[STAMP_CHARS] === '~' ? Number.parseInt(version.slice(STAMP_CHARS + 1), 36) : 0;
+  const count = Math.max(previous + 1, Math.floor(time / 100));
+  return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
+}
+
+/** The entry as the part `kept`. With `erasedLength`, the copy is erased and has only that length. */
+export function keptCopyOf(entry: EntryBytes, erasedLength?: number): Buffer {
+  // memory of its own, because a small part of a shared buffer would hold all of that buffer
+  const copy = Buffer.allocUnsafeSlow(erasedLength ?? lengthOf(entry));
+  viewOf(entry).copy(copy);
+  const flags = readUint32(copy, 0) & 4095 & ~PART_MASK & ~LOCAL_FLAGS;
+  writeUint32(copy, 0, copy.length * 4096 + (erasedLength === undefined ? flags : flags | IS_ERASED));
+  return copy;
 }
 
 // the flags from 256 on are in the second byte of the head

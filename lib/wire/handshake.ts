@@ -85,9 +85,11 @@ export interface Hello {
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 2, oldestWire: 1 } as const;
+export const WIRE_VERSIONS = { wire: 3, oldestWire: 1 } as const;
 /** A node that has stored a key or an edit links only with nodes of at least this version. */
 export const WIRE_WITH_KEYS = 2;
+/** Nodes of this version or a later one read the parts `census`, `survivors` and `ids` of a push. */
+export const WIRE_WITH_CENSUS = 3;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {
@@ -221,7 +223,8 @@ export function decodeIntroduction(bytes: Uint8Array): Introduction {
 /** Says which setting differs, so that an operator knows what to change; null if the two nodes can work together. */
 export function compareSettings(own: ClusterSettings, theirs: ClusterSettings): Refusal | null {
   if (theirs.wire < own.oldestWire || own.wire < theirs.oldestWire) {
-    const isForKeys = Math.max(own.wire, theirs.wire) === WIRE_WITH_KEYS && Math.min(own.wire, theirs.wire) > 0;
+    const isForKeys =
+      Math.max(own.oldestWire, theirs.oldestWire) === WIRE_WITH_KEYS && Math.min(own.wire, theirs.wire) > 0;
     const advice = isForKeys ? 'keys in use need the newer release' : 'upgrade one release at a time';
     const say = (here: ClusterSettings, there: ClusterSettings): string =>
       `${OTHER_RELEASE}${describeRelease(there)}, this one ${describeRelease(here)}; ${advice}`;

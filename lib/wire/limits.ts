@@ -85,8 +85,10 @@ export const LIMITS = {
   // positions
   /** Each new owner of a slot begins a new log. If a slot has more logs than this, empty ones are forgotten early. */
   slotLogsMax: 1_024,
-  /** Names of forgotten logs that a node keeps, so that their removed entries do not come back. */
-  forgottenLogsMax: 4_096,
+  /** Forgotten logs of a slot that a node still knows by name, so that their removed entries do not come back. */
+  forgottenLogsMax: 16,
+  /** A slot with more channels and keys than this gets no census, because that would not fit into a frame. */
+  censusNamesMax: 800_000,
 
   // connections
   connectionsMax: 100_000,
@@ -165,6 +167,8 @@ export const LIMITS = {
   pushBytes: 256 * KiB,
   /** Ids chosen by apps that a node remembers after their messages were removed. It may keep up to twice as many. */
   removedIdsMax: 1_000_000,
+  /** A copy that has missed removed messages gets this many of their ids, for each slot. */
+  removedIdsCopiedMax: 4_096,
   /** Messages from other nodes that a node recognises if another owner sends them again. It may keep up to twice as many. */
   deliveredIdsMax: 200_000,
   /** Logs that readers' positions name, but this node lacks, so that it searches for them on other nodes. */

@@ -1,16 +1,25 @@
 /**
  * The bytes of a `push`, and of a record of the journal. They contain entries in the same form as in memory (entry-bytes.ts), and
- * between them three other kinds of parts, which begin with the same head.
+ * between them other kinds of parts, which begin with the same head.
  *
  *   run       head  slot  log 8  from  upto  count  [writer  generation]  [evicted]
  *             The next `count` entries are all that is left of this log from number `from` to `upto`.
  *             An entry that continues its log without a hole needs no run. In the journal, a run from 1 to 0 begins a log.
  *             `evicted` takes the rest of the part, which readers of wire version 1 ignore.
- *   kept      an entry that retention has removed from its log, and that is still the value of its key
- *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*
- *             Facts about entries that retention has removed: the channel's last entry in each log where it has none
- *             left, and for each producer (a user's publisher) the highest sequence number and stamp (a time, see
- *             entry-bytes.ts) removed.
+ *   kept      an entry that retention has removed from its log, and that is still the value of its key; or, since wire
+ *             version 3, the deletion of a message
+ *   removed   head  slot  channel  logs  (log 8  s)*  producers  (user  publisher  seq  stamp)*  removedStamp  clearedStamp
+ *             Facts about entries that retention has removed: the channel's last such entry in each log, and for each producer
+ *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
+ *             and format 4 the last two numbers are missing, and ignored.
+ *
+ * Since then, three more parts have the kind of `removed`, each with a flag of its own:
+ *
+ *   survivors head  (name  stamp)*
+ *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
+ *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/channel/census.ts).
+ *   ids       head  slot  stamp  hash*
+ *             Ids of messages that retention has just removed, when the slot had this last stamp.
  */
 import { ByteReader, ByteWriter, malformed } from './bytes.js';
 import { PART } from './entry-head.js';
@@ -19,6 +28,13 @@ import { LIMITS } from './limits.js';
 
 const HAS_WRITER = 4;
 const HEAD_BYTES = 4;
+/** The flags of the parts that have the kind of `removed`. */
+const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12 } as const;
+const FACTS_MASK = 12;
+/** Room for a number. */
+const NUMBER_BYTES_MAX = 8;
+/** A part has less than 1 MiB. */
+export const SURVIVORS_PER_PART = 50_000;
 /** Room for the numbers and the log of a run, and the id of its writer. */
 const RUN_BYTES_MAX = 128;
 /** Room for the names and numbers of a channel, or of one producer. */
@@ -52,7 +68,40 @@ export interface Removed {
   readonly channel: string;
   readonly logs: readonly (readonly [LogId, number])[];
   readonly producers: readonly RemovedUpTo[];
+  /** All entries of the channel up to this stamp are removed. */
+  readonly removedStamp: number;
+  /** The stamp of the newest clearing among them; 0 if there is none. */
+  readonly clearedStamp: number;
 }
+
+/** The hash of a channel's name and the stamp of its oldest entry; or the hash of a key that has a kept entry, and 0. */
+export type Survivor = readonly [name: number, stamp: number];
+
+export interface SeenLog {
+  readonly id: LogId;
+  /** The sender has had all entries up to here. */
+  readonly end: number;
+  /** It may have forgotten what the entries up to here deleted. */
+  readonly purgedUpTo: number;
+  /** If it has forgotten the log itself, no entry of that is newer than this stamp. Otherwise 0. */
+  readonly forgottenStamp: number;
+}
+
+export interface CensusPart {
+  readonly slot: Slot;
+  /** All kept entries of the slot were sent before it. */
+  readonly followsAllValues: boolean;
+  /** Of the logs that are not listed, the sender has had all entries up to this stamp. */
+  readonly unlistedUpTo: number;
+  readonly logs: readonly SeenLog[];
+}
+
+/** A part about what is gone. */
+export type Facts =
+  | ({ readonly type: 'removed' } & Removed)
+  | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }
+  | ({ readonly type: 'census' } & CensusPart)
+  | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] };
 
 /** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
 export class PartWriter extends ByteWriter {
@@ -81,7 +130,7 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.run | (writer === null ? 0 : HAS_WRITER));
   }
 
-  removed({ slot, channel, logs, producers }: Removed): number {
+  removed({ slot, channel, logs, producers, removedStamp, clearedStamp }: Removed): number {
     const start = this.#open(NAMES_BYTES_MAX + logs.length * LOG_BYTES_MAX);
     this.uint(slot);
     this.text(channel);
@@ -98,7 +147,36 @@ export class PartWriter extends ByteWriter {
       this.uint(seq);
       this.uint(stamp);
     }
+    this.#numbers([removedStamp, clearedStamp]);
     return this.#close(start, PART.removed);
+  }
+
+  survivors(survivors: readonly Survivor[]): number {
+    const start = this.#open(0);
+    for (const survivor of survivors) this.#numbers(survivor);
+    return this.#close(start, PART.removed | FACTS.survivors);
+  }
+
+  census({ slot, followsAllValues, unlistedUpTo, logs }: CensusPart): number {
+    const start = this.#open(0);
+    this.#numbers([slot, Number(followsAllValues), unlistedUpTo]);
+    for (const { id, end, purgedUpTo, forgottenStamp } of logs) {
+      this.reserve(LOG_BYTES_MAX);
+      this.logId(id);
+      this.#numbers([end, purgedUpTo, forgottenStamp]);
+    }
+    return this.#close(start, PART.removed | FACTS.census);
+  }
+
+  ids(slot: Slot, stamp: number, hashes: readonly number[]): number {
+    const start = this.#open(0);
+    this.#numbers([slot, stamp, ...hashes]);
+    return this.#close(start, PART.removed | FACTS.ids);
+  }
+
+  #numbers(numbers: readonly number[]): void {
+    this.reserve(numbers.length * NUMBER_BYTES_MAX);
+    for (const number of numbers) this.uint(number);
   }
 
   /** Leaves room for the head, which `#close` writes. */
@@ -116,7 +194,7 @@ export class PartWriter extends ByteWriter {
   }
 }
 
-/** Reads a `run` or a `removed`. Every call throws an Error if the bytes are malformed. */
+/** Reads a part that is not an entry. Every call throws an Error if the bytes are malformed. */
 class PartReader extends ByteReader {
   run(hasWriter: boolean): Run {
     const slot = this.#slot();
@@ -125,8 +203,7 @@ class PartReader extends ByteReader {
     if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
     const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
     const run = { slot, log, from, upto, count, writer };
-    const evicted: number[] = [];
-    while (!this.atEnd) evicted.push(this.byte());
+    const evicted = this.#rest(() => this.byte());
     return evicted.length === 0 ? run : { ...run, evicted: Uint8Array.from(evicted) };
   }
 
@@ -141,7 +218,32 @@ class PartReader extends ByteReader {
       const [user, publisher] = [this.text(LIMITS.userBytesMax), this.text(LIMITS.publisherBytesMax)];
       producers.push({ user, publisher, seq: this.uint(), stamp: this.uint() });
     }
-    return { slot, channel, logs, producers };
+    const [removedStamp, clearedStamp] = this.atEnd ? [0, 0] : [this.uint(), this.uint()];
+    return { slot, channel, logs, producers, removedStamp, clearedStamp };
+  }
+
+  facts(flags: number): Facts {
+    if (flags === FACTS.removed) return { type: 'removed', ...this.removed() };
+    if (flags === FACTS.survivors)
+      return { type: 'survivors', survivors: this.#rest(() => [this.uint(), this.uint()]) };
+    const slot = this.#slot();
+    if (flags === FACTS.ids)
+      return { type: 'ids', slot, stamp: this.uint(), hashes: this.#rest(() => this.uint() || malformed('hash')) };
+    const [followsAllValues, unlistedUpTo] = [this.uint() > 0, this.uint()];
+    const logs = this.#rest(() => ({
+      id: this.logId(),
+      end: this.uint(),
+      purgedUpTo: this.uint(),
+      forgottenStamp: this.uint(),
+    }));
+    return { type: 'census', slot, followsAllValues, unlistedUpTo, logs };
+  }
+
+  /** The items that fill the rest of the part. */
+  #rest<T>(read: () => T): T[] {
+    const items: T[] = [];
+    while (!this.atEnd) items.push(read());
+    return items;
   }
 
   #slot(): Slot {
@@ -156,6 +258,6 @@ export function readRun(bytes: Buffer, start: number, length: number): Run {
   return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).run((bytes[start]! & HAS_WRITER) !== 0);
 }
 
-export function readRemoved(bytes: Buffer, start: number, length: number): Removed {
-  return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).removed();
+export function readFacts(bytes: Buffer, start: number, length: number): Facts {
+  return new PartReader(bytes.subarray(start + HEAD_BYTES, start + length)).facts(bytes[start]! & FACTS_MASK);
 }

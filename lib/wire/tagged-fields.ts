@@ -9,9 +9,14 @@ export const TAGGED_FIELDS = [
   { tag: 2, name: 'replaces', parse: String },
   { tag: 3, name: 'while', parse: String },
   { tag: 4, name: 'ifAbsent', parse: Boolean },
-  // only on a message that history shows in its edited form: the time and the version of the edit
+  // only on a message that history shows in its edited form: the time of the edit
   { tag: 5, name: 'edited', parse: Number },
+  // in place of the entry's own: that of the edit, or `versionAfter` the value that the owner removes, hides or shows again
   { tag: 6, name: 'version', parse: String },
+  // the owner has published a value or an edit once more, and this is the id of its first message
+  { tag: 7, name: 'repeats', parse: String },
+  // the entry has the value of a key whose user is missing, but readers get it as a removal
+  { tag: 8, name: 'hidden', parse: Boolean },
 ] as const;
 
 export type TaggedFields = {
@@ -21,8 +26,9 @@ export type TaggedFields = {
 /** Only the tagged fields that the message has; null if it has none, like most. A flag that is false counts as absent. */
 export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
   // name every field here too: the loop below is too slow to run for each message at each step
-  const { key, replaces, ifAbsent, edited, version } = message;
-  if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version) === undefined) return null;
+  const { key, replaces, ifAbsent, edited, version, repeats, hidden } = message;
+  if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version ?? repeats ?? hidden) === undefined)
+    return null;
   let fields: Record<string, unknown> | null = null;
   for (const { name } of TAGGED_FIELDS) {
     const value: unknown = message[name];

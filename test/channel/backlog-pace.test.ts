@@ -2,12 +2,13 @@
 import test from 'ava';
 import { Peer } from '../../lib/core/channel/peer.js';
 import type { SlotState } from '../../lib/core/channel/slot.js';
+import { WIRE_VERSIONS } from '../../lib/wire/handshake.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 
 /** A peer with a backlog, whose fastest confirmation took `roundTripMs`. */
 function peerAt(roundTripMs: number): Peer {
   const peer = new Peer('peer' as NodeId);
-  peer.connect(1);
+  peer.connect(1, WIRE_VERSIONS.wire);
   peer.queueBacklog({} as SlotState);
   sendStep(peer, 1, 0);
   peer.takeConfirmed(1, roundTripMs);

@@ -54,7 +54,7 @@ test('a long channel is cleared in slices, and so is read afterwards', (t) => {
       const meter = new WorkMeter(node);
       cluster.publish(node, 'long', null, undefined, 'deletion');
       cluster.run(1_000);
-      t.deepEqual([store.deletions.erased, store.deduplicator.heldIds], [size, 1]);
+      t.deepEqual([store.channel('long')!.messages, store.deduplicator.heldIds], [0, 1]);
       for (const after of ['', 'start', 'last-50']) {
         const kinds = historyOf(cluster, node, 'long', after).entries.map(({ kind }) => kind);
         t.deepEqual(kinds, ['deletion']);
@@ -71,7 +71,7 @@ test('while a channel is being cleared, its messages are gone for readers and ba
   cluster.publish(node, 'long', null, undefined, 'deletion');
   const again = cluster.publish(node, 'long', 'new', 'm4999');
   node.core.channels.flush(cluster.now);
-  t.true(store.deletions.erased < 4_000);
+  t.true(store.channel('long')!.messages > 1_000);
   t.true(again.result!.ok);
   const read = historyOf(cluster, node, 'long', positions[4_900]!).entries.map(({ data }) => data);
   t.deepEqual(read, ['null', '"new"']);

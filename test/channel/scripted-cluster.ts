@@ -14,7 +14,7 @@ import { EntryReader, newEntry } from '../../lib/wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../lib/wire/entry-head.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../lib/wire/position.js';
-import { readRemoved, readRun } from '../../lib/wire/push.js';
+import { readFacts, readRun } from '../../lib/wire/push.js';
 import type { ReplicationMessage } from '../../lib/wire/replication.js';
 import { SeededRandom } from '../sim/world-random.js';
 
@@ -55,6 +55,7 @@ export class ScriptedCluster {
   readonly #uninformed = new Set<string>();
   readonly #slow = new Set<string>();
   readonly #stopped = new Set<string>();
+  readonly #renewals = new Set<string>();
   readonly #logNames = new Map<string, string>();
   readonly #random = new SeededRandom(1);
   readonly #historyMessages: number;
@@ -197,7 +198,8 @@ export class ScriptedCluster {
       isTimeKnown: () => true,
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
-      hasGone: () => false,
+      presenceOf: () => 'unknown',
+      isRefusing: (peer) => !this.#nodes.get(peer)!.isUp,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),
@@ -274,7 +276,7 @@ export class ScriptedCluster {
       this.#messages.splice(i, 1);
       const { from, to, message } = next;
       if (!this.#isLinked(from, to)) continue;
-      const text = this.#describe(message);
+      const text = this.#renewsLease(from, to, message) ? '' : this.#describe(message);
       if (text !== '') this.#say(`${from} → ${to}  ${text}`);
       const hasSameTable = !this.#uninformed.has(from) && !this.#uninformed.has(to);
       this.#nodes.get(to)!.channels.onMessage(from as NodeId, message, hasSameTable, this.#now);
@@ -291,6 +293,12 @@ export class ScriptedCluster {
 
   #say(line: string): void {
     this.#lines.push(line);
+  }
+
+  /** Leases are renewed all the time, which would fill the transcripts. */
+  #renewsLease(from: string, to: string, message: ReplicationMessage): boolean {
+    if (message.type === 'ask' && message.slots.length === 0) return !!this.#renewals.add(`${from} ${message.request}`);
+    return message.type === 'inventory' && this.#renewals.has(`${to} ${message.request}`);
   }
 
   #describe(message: ReplicationMessage): string {
@@ -353,8 +361,11 @@ function partsOf(pushed: Uint8Array, nameOf: (log: string) => string): string[] 
       const range = `${nameOf(log)}${from} to ${nameOf(log)}${upto}`;
       if (count < upto - from + 1) texts.push(`${count === 0 ? 'nothing' : `only ${count}`} left of ${range}`);
     } else {
-      const { logs } = readRemoved(bytes, at, length);
-      texts.push(`removed: ${logs.map(([log, s]) => `${nameOf(log)} up to ${s}`).join(', ')}`);
+      const facts = readFacts(bytes, at, length);
+      if (facts.type === 'removed')
+        texts.push(`removed: ${facts.logs.map(([log, s]) => `${nameOf(log)} up to ${s}`).join(', ')}`);
+      else if (facts.type === 'ids') texts.push(`${facts.hashes.length} removed id(s)`);
+      else texts.push(facts.type);
     }
   }
   return texts;

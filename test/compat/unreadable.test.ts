@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { loadIdentity } from '../../lib/node/identity.js';
+import { journalFilesIn } from '../../lib/node/store/directory.js';
 import { FORMAT } from '../../lib/node/store/header.js';
 import { lockDirectory } from '../../lib/node/store/lock.js';
 import { frameOf, readHeader } from '../../lib/node/store/records.js';
@@ -152,29 +153,15 @@ test('restore refuses a later backup, and a later directory, with both versions 
   }
 });
 
-testWithTar('only a directory that 1.0.0-rc.1 wrote stays open to older releases', async (t) => {
-  t.false(readHeader(join(await usedFolder(t), FIRST_FILE))!.admitsOldReleases);
-  for (const [archive, admitsOldReleases] of Object.entries({ a4e7996: false, '532e2758': true })) {
+testWithTar('a directory of an earlier release is closed to it from the first start on', async (t) => {
+  for (const archive of ['a4e7996', '532e2758', '9ae78eb6']) {
     const stored = await unpack(t, join(ARCHIVES, `${archive}.tgz`));
     const data = join(stored.folder, 'killed');
-    for (const file of ['history-000002.log', 'history-000003.log']) {
-      const node = await openStored(t, stored, { data });
-      await untilRewritten(data);
-      await node.close();
-      t.like(readHeader(join(data, file)), { records: admitsOldReleases ? 2 : FORMAT, admitsOldReleases }, archive);
-    }
+    const node = await openStored(t, stored, { data });
+    await untilRewritten(data);
+    await node.close();
+    t.like(readHeader(journalFilesIn(data).at(-1)!.path), { records: FORMAT }, archive);
   }
-});
-
-testWithTar('the first key closes a directory to 1.0.0-rc.1, which would drop it', async (t) => {
-  const stored = await unpack(t, join(ARCHIVES, '532e2758.tgz'));
-  const data = join(stored.folder, 'killed');
-  const node = await openStored(t, stored, { data });
-  await untilRewritten(data);
-  await node.publish('keyed', 1, { key: 'a' });
-  t.like(readHeader(join(data, 'history-000003.log')), { records: FORMAT, admitsOldReleases: false });
-  await node.close();
-  t.is((await (await openStored(t, stored, { data })).channelState('keyed')).get('a'), 1);
 });
 
 test('the lock of an older release is respected, and a file that is only named like a lock stays', async (t) => {

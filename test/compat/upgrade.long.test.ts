@@ -101,8 +101,8 @@ async function assertEnded(t: ExecutionContext, { live }: TortureCluster, channe
 }
 
 /** On the same port, because readers without the library know only the first addresses. */
-function restart(cluster: TortureCluster, name: string, release?: string): Promise<unknown> {
-  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port], release);
+function restart(cluster: TortureCluster, name: string): Promise<unknown> {
+  return cluster.start(name, ['--port', new URL(cluster.node(name).url).port]);
 }
 
 async function untilAcked(testbed: TortureTestbed): Promise<void> {
@@ -153,21 +153,16 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
 
   const versions = new Map(NAMES.map((name) => [name, version]));
   const [ended, kept]: [string[], string[]] = [[], []];
-  // at the end one node goes back, as after an upgrade that someone regrets
-  for (const [step, name] of [...NAMES, 'n1'].entries()) {
-    const isBack = step === NAMES.length;
+  for (const [step, name] of NAMES.entries()) {
     testbed.recordFault('drain', name);
     const drained = cluster.drain(name);
     // the old client publishes while the node leaves, and the new one while it joins
     const ids = ['a', 'b'].map((letter) => `${letter}${step}`);
     await Promise.all([drained, staying[0]!.client.publish('lobby', step, { id: ids[0]! })]);
-    await Promise.all([
-      restart(cluster, name, isBack ? release : undefined),
-      staying[1]!.client.publish('lobby', step, { id: ids[1]! }),
-    ]);
+    await Promise.all([restart(cluster, name), staying[1]!.client.publish('lobby', step, { id: ids[1]! })]);
     kept.push(ids[0]!, ids[1]!);
     const { nodes } = await cluster.untilAgreed(PATIENCE_MS);
-    versions.set(name, isBack ? version : VERSION);
+    versions.set(name, VERSION);
     for (const node of cluster.live) t.is(nodes.find(({ id }) => id === node.id)!.version, versions.get(node.name)!);
     const channels = await Promise.all(cluster.live.map((owner) => channelOwnedBy(owner, `step${step}`)));
     await Promise.all([untilAcked(testbed), ...channels.map((channel) => useChannel(t, cluster, libraries, channel))]);

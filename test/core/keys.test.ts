@@ -116,8 +116,8 @@ test('a node that comes back with old values brings back no removed key', (t) =>
   const returned = cluster.add(old);
   t.deepEqual(cluster.state(), { changed: 2 });
   cluster.run(2_000);
-  const holds = cluster.live.filter(({ core }) => core.channels.store.keys.of('room')?.newestOf('gone')?.length === 0);
-  t.true(holds.length >= 3 && returned.alive);
+  t.true(returned.alive);
+  for (const { core } of cluster.live) t.falsy(core.channels.store.keys.of('room')?.newestOf('gone')?.length);
 });
 
 test('both sides of a split keep their values, and the later one of a key wins', (t) => {
@@ -253,17 +253,15 @@ function withManyKeys(count: number) {
   return { cluster, core, keys: core.channels.store.keys, send };
 }
 
-test('clearing many keys takes several turns, but no call sees one of them meanwhile', (t) => {
+test('clearing many keys takes effect at once for every call', (t) => {
   const { cluster, core, keys, send } = withManyKeys(3_000);
   send(null, undefined, 'deletion');
-  t.true(keys.count > 2_900);
   t.deepEqual(
     statePage(core.channels.store, 'room', '')!.entries.filter(({ data }) => data !== 'null'),
     [],
   );
   const newKeys = Array.from({ length: 200 }, (_, i) => send(1, undefined, undefined, { key: `new${i}` }));
   const again = send(1, undefined, undefined, { key: 'k2000', ifAbsent: true });
-  t.true(keys.count > 2_500);
   t.false(Buffer.concat(Array.from(core.channels.backup(), (r) => Buffer.from(r))).includes('secret'));
   cluster.run(1_000);
   t.true([...newKeys, again].every(({ result }) => result?.ok));
@@ -414,7 +412,7 @@ test('a channel with keys counts as memory itself, and all of it is freed with i
   t.is(bytesOf((i) => `job${i}`) - bytesOf(() => 'job00'), 49 * 600);
 });
 
-test('on a node whose keys take all they may, values that are being cleared make room at once for another channel', (t) => {
+test('on a node whose keys take all they may, cleared values make room at once for another channel', (t) => {
   const cluster = new Cluster(1, { historyBytesPerNode: 2_000_000 });
   const [node] = cluster.nodes;
   const set = (channel: string, key: string) => cluster.publish(node!, channel, 1, undefined, undefined, { key });
@@ -422,7 +420,6 @@ test('on a node whose keys take all they may, values that are being cleared make
   cluster.run(2_000);
   t.is(codeOf(first.at(-1)!.result!), 'keys-full');
   cluster.publish(node!, 'room', null, undefined, 'deletion');
-  t.true(node!.core.channels.store.keys.count > 1_500);
   const later = Array.from({ length: 50 }, (_, i) => set('other', `k${i}`));
   cluster.run(1_000);
   t.deepEqual(new Set(later.map(({ result }) => codeOf(result!))), new Set(['ok']));

@@ -2,20 +2,16 @@ import test from 'ava';
 import fc from 'fast-check';
 import { hashOfId, KnownIds, RecentIds } from '../../lib/core/memory/known-ids.js';
 
-const PERIOD_MS = 100;
-
 test('ids are known while their messages are stored, and for one to two periods after that', (t) => {
   const ids = new KnownIds();
   ids.add(1);
-  ids.tick(1_000, PERIOD_MS);
+  ids.forgetEarlier();
   t.true(ids.has(1));
   ids.markRemoved(1);
   t.true(ids.has(1), 'removed a moment ago');
-  ids.tick(1_050, PERIOD_MS);
-  t.true(ids.has(1));
-  ids.tick(1_101, PERIOD_MS);
+  ids.forgetEarlier();
   t.true(ids.has(1), 'for at least a whole period');
-  ids.tick(1_202, PERIOD_MS);
+  ids.forgetEarlier();
   t.false(ids.has(1));
 });
 

@@ -68,10 +68,14 @@ test('readers that leave while they are being counted are not reported', (t) => 
     local.remove(reader);
     reader.state = 'gone';
   }
-  finish(local, () => t.false(roster.lacks('user1')));
+  finish(local, () => t.false(lacks(roster, 'user1')));
   t.deepEqual(counts.at(-1), [SIZE - 2, 9]);
-  t.true(roster.lacks('user0'));
+  t.true(lacks(roster, 'user0'));
 });
+
+function lacks(roster: Roster, user: string): boolean {
+  return ['left', 'missing'].includes(roster.presenceOf(user));
+}
 
 for (const losesLink of [false, true]) {
   test(`a new report${losesLink ? ' after a broken link' : ''} removes only the users that none of its parts names`, (t) => {
@@ -80,8 +84,8 @@ for (const losesLink of [false, true]) {
     counts.length = 0;
     readers[10]!.state = 'gone';
     if (losesLink) roster.onNodeLost(NODE, clock.now);
-    finish(begin(), () => t.false(roster.lacks('user1') || roster.lacks(`user${SIZE - 1}`)));
-    t.true(roster.lacks('user0'));
+    finish(begin(), () => t.false(lacks(roster, 'user1') || lacks(roster, `user${SIZE - 1}`)));
+    t.true(lacks(roster, 'user0'));
     t.true(counts.every(([users]) => users >= SIZE - 1));
     t.deepEqual(counts.at(-1), [SIZE - 1, 10]);
   });

@@ -15,10 +15,10 @@ test('a stream that comes after a long pause still keeps a new roster from settl
   rosters.onTable(0);
   const lateAt = 2 * PRESENCE_TIMES.settleMs;
   rosters.onStreamResumed(lateAt);
-  rosters.hasGone('room', 'alice', lateAt);
+  rosters.presenceOf('room', 'alice', lateAt);
   rosters.onReport(self, { type: 'readers', channel: 'room', version: 1, users: [], anonymous: 0 }, lateAt);
-  t.false(rosters.hasGone('room', 'alice', lateAt));
+  t.is(rosters.presenceOf('room', 'alice', lateAt), 'unknown');
   const settledAt = lateAt + FEED_TIMES.queueMs;
   Array.from(rosters.sendDue(settledAt));
-  t.true(rosters.hasGone('room', 'alice', settledAt));
+  t.is(rosters.presenceOf('room', 'alice', settledAt), 'missing');
 });

@@ -35,7 +35,7 @@ class RouterHarness {
   readonly answered: { to: NodeId; req: number; result: AppendResult; isDelegated: boolean }[] = [];
   /** This node holds the entries of the log AAAAAAAA up to here. */
   heldUpTo = 0;
-  hasJustWoken = false;
+  isOutOfTouch = false;
   readonly appended: EntryRequest[] = [];
   readonly toAllReaders: string[] = [];
   readonly toReadersHere: string[] = [];
@@ -51,7 +51,8 @@ class RouterHarness {
     slotOf: () => 0,
     ownerOf: () => this.owner,
     owns: () => this.owner === ME,
-    hasJustWoken: () => this.hasJustWoken,
+    isOutOfTouch: () => this.isOutOfTouch,
+    hasFailed: () => false,
     hasOldPeer: () => false,
     nextHopTo: (owner) => this.nextHop ?? owner,
     append: (request) => void this.appended.push(request),
@@ -116,7 +117,7 @@ test('a node that is not the owner forwards the publish to the owner, and the an
 
 test('a node that wakes from a pause neither stores nor passes on what was forwarded to it meanwhile', (t) => {
   const harness = new RouterHarness();
-  harness.hasJustWoken = true;
+  harness.isOutOfTouch = true;
   const publish = { channel: 'room', user: '', explicitId: 'x', publisher: '', seq: 0, data: '1', hops: 0 };
   for (const owner of [ME, B]) {
     harness.owner = owner;

@@ -152,7 +152,7 @@ test('an entry for readers must not be followed by other bytes', (t) => {
 test('each tagged field is carried by itself', (t) => {
   for (const { name, parse } of TAGGED_FIELDS) {
     const field = { [name]: parse('1') };
-    t.like(readForwarded(newEntry({ ...MESSAGE, ...field })), field);
+    t.like(readAgain(newEntry({ ...MESSAGE, ...field }), 'room'), field);
   }
 });
 

@@ -4,9 +4,10 @@
  */
 import test from 'ava';
 import { Packr } from 'msgpackr';
+import { censusName } from '../../lib/core/channel/census.js';
 import { EntryReader, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
-import { PartWriter, readRemoved, readRun } from '../../lib/wire/push.js';
+import { PartWriter, readFacts, readRun } from '../../lib/wire/push.js';
 import { decodeReplication, encodeReplication, type ReplicationMessage } from '../../lib/wire/replication.js';
 
 const packr = new Packr({ useRecords: false });
@@ -54,6 +55,8 @@ test('the encoding of the parts of a push that are not entries is unchanged', (t
     channel: 'é',
     logs: [[log, 7] as const],
     producers: [{ user: 'bob', publisher: 'pub', seq: 7, stamp: 8 }],
+    removedStamp: 9,
+    clearedStamp: 5,
   };
   const parts = new PartWriter();
   const runAt = parts.run(run);
@@ -61,9 +64,31 @@ test('the encoding of the parts of a push that are not entries is unchanged', (t
   const hex = parts.bytes.toString('hex', 0, parts.length);
   t.is(
     hex,
-    '06d00200ac02416243644566303101ac020228616161616161616161616161616161616161616180d095ffbc3103e00100ac0205c3a9014162436445663031070106626f62067075620708',
+    '06d00200ac02416243644566303101ac020228616161616161616161616161616161616161616180d095ffbc3103000200ac0205c3a9014162436445663031070106626f620670756207080905',
   );
   const bytes = Buffer.from(hex, 'hex');
   t.deepEqual(readRun(bytes, runAt, removedAt - runAt), run);
-  t.deepEqual(readRemoved(bytes, removedAt, bytes.length - removedAt), removed);
+  t.deepEqual(readFacts(bytes, removedAt, bytes.length - removedAt), { type: 'removed', ...removed });
+  const earlier = readFacts(bytes, removedAt, bytes.length - removedAt - 2);
+  t.like(earlier, { producers: removed.producers, removedStamp: 0, clearedStamp: 0 }, 'without the last two numbers');
+});
+
+test('the encoding of a census and of removed ids is unchanged', (t) => {
+  const logs = [{ id: log, end: 300, purgedUpTo: 7, forgottenStamp: 0 }];
+  const census = { slot: 300, followsAllValues: true, unlistedUpTo: 9, logs };
+  const parts = new PartWriter();
+  const starts = [parts.survivors([[1_000, 8]]), parts.census(census), parts.ids(300, 9, [1, 2]), parts.length];
+  t.is(
+    parts.bytes.toString('hex', 0, parts.length),
+    '07700000e807080b400100ac0201094162436445663031ac0207000f900000ac02090102',
+  );
+  t.deepEqual(
+    starts.slice(0, -1).map((start, i) => readFacts(parts.bytes, start, starts[i + 1]! - start)),
+    [
+      { type: 'survivors', survivors: [[1_000, 8]] },
+      { type: 'census', ...census },
+      { type: 'ids', slot: 300, stamp: 9, hashes: [1, 2] },
+    ],
+  );
+  t.is(censusName('room', 'topic'), 1_074_776_812_361_981);
 });

@@ -31,6 +31,11 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations: {summary: "halod_internal_errors_total: Unexpected errors, each of which closed a connection. Investigate when it is above 0: please report the stack"}
+      - alert: HalodKeysNearlyFull
+        expr: "halod_keys_memory_ratio > 0.75"
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; at 1, new keys are refused. Investigate when above 0.75: remove keys, give them a keyAge, or raise --history-memory"}
       - alert: HalodDiskSlow
         expr: "halod_disk_sync_seconds > 1"
         for: 2m

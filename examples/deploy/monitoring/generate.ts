@@ -32,6 +32,7 @@ const ALERTS: readonly (readonly [
     '0m',
     'warning',
   ],
+  ['HalodKeysNearlyFull', 'halod_keys_memory_ratio', 'halod_keys_memory_ratio > 0.75', '5m', 'warning'],
   ['HalodDiskSlow', 'halod_disk_sync_seconds', 'halod_disk_sync_seconds > 1', '2m', 'warning'],
 ];
 

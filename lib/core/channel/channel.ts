@@ -51,6 +51,7 @@ export class Channel {
   #deletions: Map<Deletion['id'], Deletion> | null = null;
   #ids: IdIndex | null = null;
   #clearedStamp = 0;
+  #removedClearing = 0;
   #lastStamp = 0;
   #removedStamp = 0;
   /** Stamp of the message that ended the channel; 0 if none did. */
@@ -61,7 +62,6 @@ export class Channel {
   #othersInHead = '';
   #othersInHeadLog: SlotLog | null = null;
   #removalReason: GapReason = 'size';
-  #hasUnseenRemovals = false;
   #isBehind = false;
   #isBeingTakenOver = false;
   /** Starts as a number, or V8 would create an object for each value. */
@@ -81,7 +81,11 @@ export class Channel {
 
   /** As far as this node knows, the channel never had an entry. */
   get isNew(): boolean {
-    return this.#lastStamp === 0 && this.#parts.every(({ log, last }) => last <= log.forgottenUpTo);
+    return (
+      this.#lastStamp === 0 &&
+      this.#removedStamp === 0 &&
+      this.#parts.every(({ log, last }) => last <= log.forgottenUpTo)
+    );
   }
 
   /** Number of messages that its history shows: all entries but duplicates, edits, deleted messages and deletions. */
@@ -94,9 +98,27 @@ export class Channel {
     return this.#isEndWithoutContent && this.hasEnded;
   }
 
-  /** The ids of messages up to this stamp are free again, because all messages were deleted then, or may have been. */
+  /** All messages before this stamp are deleted, and their ids are free again. 0 if the channel was never cleared. */
   get clearedStamp(): number {
     return this.#clearedStamp;
+  }
+
+  /** The stamp of the newest clearing whose entry is removed. Copies get this number in its place. */
+  get removedClearing(): number {
+    return this.#removedClearing;
+  }
+
+  isCleared(entry: EntryReader): boolean {
+    return this.#clearedStamp > 0 && entry.valueStamp < this.#clearedStamp;
+  }
+
+  get lastStamp(): number {
+    return this.#lastStamp;
+  }
+
+  /** Stamp of the message that ended the channel. Only valid while `hasEnded`. */
+  get endStamp(): number {
+    return this.#endStamp;
   }
 
   get bytes(): number {
@@ -116,7 +138,7 @@ export class Channel {
   }
 
   get hasDeletions(): boolean {
-    return this.#deletions !== null;
+    return this.#deletions !== null || this.#clearedStamp > this.#removedStamp;
   }
 
   /** The newest deletion that names this id; with null, the newest of all messages. */
@@ -163,17 +185,6 @@ export class Channel {
   /** The highest stamp of a delivered entry. */
   get deliveredStamp(): number {
     return this.#deliveredStamp;
-  }
-
-  /** Whether entries were removed on other nodes before this one had seen them, since the last call. */
-  takeUnseenRemovals(): boolean {
-    const had = this.#hasUnseenRemovals;
-    this.#hasUnseenRemovals = false;
-    return had;
-  }
-
-  onUnseenRemovals(): void {
-    this.#hasUnseenRemovals = true;
   }
 
   /** The reason for the most recent removal, for gap notices. */
@@ -260,7 +271,7 @@ export class Channel {
     const address = this.#entries[this.#start++]!;
     this.#bytes -= length;
     part.removeFirst(s);
-    if (stamp > this.#removedStamp) this.#removedStamp = stamp;
+    this.raiseRemovedStamp(stamp);
     this.setDelivered(part, s);
     if (isDuplicate) this.#duplicates--;
     else if (isMessage) this.#messages--;
@@ -285,18 +296,28 @@ export class Channel {
     const { id, stamp } = deletion;
     this.#deletions ??= new Map();
     if (stamp >= (this.#deletions.get(id)?.stamp ?? 0)) this.#deletions.set(id, deletion);
-    if (id === null && this.#endStamp < stamp) this.#endStamp = 0;
   }
 
   /** Retention removes the entry of a deletion. */
   removeDeletion(id: Deletion['id'], stamp: number): void {
+    if (id === null) this.onRemovedClearing(stamp);
     if (this.#deletions?.get(id)?.stamp !== stamp) return;
     this.#deletions.delete(id);
     if (this.#deletions.size === 0) this.#deletions = null;
   }
 
-  setClearedStamp(stamp: number): void {
+  onCleared(stamp: number): void {
     this.#clearedStamp = stamp;
+    if (this.#endStamp < stamp) this.#endStamp = 0;
+  }
+
+  onRemovedClearing(stamp: number): void {
+    if (stamp > this.#removedClearing) this.#removedClearing = stamp;
+  }
+
+  /** The channel must hold no entry up to this stamp. */
+  raiseRemovedStamp(stamp: number): void {
+    if (stamp > this.#removedStamp) this.#removedStamp = stamp;
   }
 
   /** A deletion is about to erase the data of this entry. */

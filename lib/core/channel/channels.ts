@@ -4,6 +4,7 @@
  * earlier in a flood, `flush` writes the journal, sends one batch to each peer, delivers what is committed, and answers its publishers.
  */
 
+import { WIRE_VERSIONS } from '../../wire/handshake.js';
 import type { Generation, LogId, NodeId, Slot } from '../../wire/ids.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
 import { COST_PER_SHARE } from '../slices.js';
@@ -12,8 +13,10 @@ import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
 import { Delivery } from './delivery.js';
 import { Eviction } from './eviction.js';
+import { FormerSlots } from './former-slots.js';
 import { Journal } from './journal.js';
 import { KeyUpkeep } from './key-upkeep.js';
+import { Lease } from './lease.js';
 import type { ChannelsOptions } from './options.js';
 import { Owner } from './owner.js';
 import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
@@ -33,13 +36,12 @@ const RETENTION_INTERVAL_MS = 1_000;
  * garbage collector would copy them all, which costs a tenth of the time.
  */
 const APPENDS_PER_FLUSH = 64;
-/** If `tick` comes this late, other nodes may have declared this one dead meanwhile. */
-const LATE_TIMER_MS = 1_000;
 
 export class Channels {
   /** Everything that is held. Other parts of the core only read it. */
   readonly store: ChannelStore;
   readonly copies: Copies;
+  readonly lease: Lease;
   readonly #ports: ChannelsPorts;
   readonly #delivery: Delivery;
   readonly #owner: Owner;
@@ -49,6 +51,7 @@ export class Channels {
   readonly #retention: Retention;
   readonly #eviction: Eviction;
   readonly #keyUpkeep: KeyUpkeep;
+  readonly #formerSlots: FormerSlots;
   readonly #journal: Journal | null;
   readonly #updateHolders: SlotRound;
   readonly #syncSlots: SlotRound;
@@ -61,7 +64,15 @@ export class Channels {
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
-    this.copies = new Copies(options, self);
+    this.copies = new Copies(options, self, (peer) => ports.isRefusing(peer));
+    this.lease = new Lease(this.copies, options.leaseMs, {
+      onLapsed: () => this.#delivery.onLeaseLapsed(),
+      onLost: () => {
+        this.#owner.expireQueued();
+        ports.onLeaseLost?.();
+      },
+      onRegained: (now) => this.#takeover.askAgain(now),
+    });
     this.store = new ChannelStore(options, {
       ...ports,
       isServed: (slot) => this.serves(slot),
@@ -73,6 +84,7 @@ export class Channels {
     this.#delivery = new Delivery(this.store, this.copies, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
+      lease: this.lease,
       hurry: (slot, now) => this.hurry(slot, now),
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
@@ -82,7 +94,8 @@ export class Channels {
     this.#retention = new Retention(this.store, ports);
     this.#eviction = new Eviction(this.store, ports);
     const isReadable = (channel: string): boolean => this.isReadable(channel);
-    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, isReadable });
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
+    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices);
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
@@ -110,25 +123,32 @@ export class Channels {
 
   /** Adopts a table. `live`: the members that are alive. `machines`: the size of the cluster, in which earlier identities of a node do not count. */
   setTable(table: Table, live: readonly LivePeer[], now: number, machines = table.members.length): void {
-    this.#keyUpkeep.beforeChange();
+    this.#formerSlots.finish();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
+    if (gained.length > 0) this.#owner.onGained(this.#ports.timeAt(now) + (this.#ports.aheadMs?.() ?? 0));
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
     this.#onHoldersChange({ isUrgent: !wasPlanned }, now);
-    this.#receiver.answerAsks('all', now);
+    this.#receiver.answerAsks(() => true, now);
+  }
+
+  /** The peer uses the same table as this node. */
+  onSameTable(id: NodeId, now: number): void {
+    if (this.#receiver.answerAt < Number.POSITIVE_INFINITY) this.#receiver.answerAsks((peer) => peer.id === id, now);
   }
 
   /** The table that will follow when a node has finished joining or leaving; null if no node is. */
   setNextTable(next: Table | null, now: number): void {
-    this.#keyUpkeep.beforeChange();
+    this.#formerSlots.finish();
     if (this.copies.setNextTable(next)) this.#onHoldersChange({ isUrgent: false }, now);
   }
 
-  onPeerUp(id: NodeId, generation: Generation, now: number): void {
-    this.#keyUpkeep.beforeChange();
-    const peer = this.copies.connect(id, generation, now);
+  onPeerUp(id: NodeId, generation: Generation, now: number, wire: number = WIRE_VERSIONS.wire): void {
+    this.#formerSlots.finish();
+    this.lease.onPeerUp(now);
+    const peer = this.copies.connect(id, generation, wire, now);
     this.#takeover.onPeerUp(peer);
     this.#onHoldersChange({ isUrgent: peer.isLive }, now);
   }
@@ -155,8 +175,8 @@ export class Channels {
     if (!peer.isUp) return;
     switch (m.type) {
       case 'push':
-        this.#receiver.push(peer, m.bytes, now);
-        this.#journal?.onReceived(m.bytes);
+        this.#formerSlots.finish();
+        for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
         return peer.queueConfirmation(m.batch);
       case 'confirm':
         return this.#receiver.onConfirm(peer, m.batch, m.refused, now);
@@ -168,6 +188,7 @@ export class Channels {
         return this.#receiver.onAsk(peer, m, hasSameTable, now);
       case 'inventory':
         this.#receiver.onHeld(peer, m.held, now);
+        this.lease.onAnswer(peer, m.request, now);
         return this.#takeover.onInventory(peer, m.request, m.held, now);
       default:
         m satisfies never;
@@ -178,7 +199,6 @@ export class Channels {
 
   /** Publishes to a channel of this node. If another node owns the channel, the answer is `moved`. */
   append(request: EntryRequest, now: number): void {
-    this.#checkForPause(now);
     this.#owner.append(request, now);
     if (++this.#appendsSinceFlush >= APPENDS_PER_FLUSH && this.copies.requiredHolders === 1) this.#flushEarly(now);
   }
@@ -215,9 +235,10 @@ export class Channels {
 
   /**
    * Whether this node can tell readers what the channel holds and where it ends. A new owner cannot, until it has received and
-   * delivered what earlier owners stored: their publishers may have got an answer.
+   * delivered what earlier owners stored: their publishers may have got an answer. Nor can one that may have been replaced.
    */
   isReadable(channel: string): boolean {
+    if (!this.lease.isHeld || this.#owner.isPaused) return false;
     const slot = this.#ports.slotOf(channel);
     return this.serves(slot) && this.store.channel(channel)?.isBehind !== true && !this.#takeover.awaitsEntries(slot);
   }
@@ -229,23 +250,10 @@ export class Channels {
     return true;
   }
 
-  /** This process has just woken from a pause, and does not know yet what has happened meanwhile. */
-  hasJustWoken(now: number): boolean {
-    this.#checkForPause(now);
-    return this.#owner.isPaused;
-  }
-
-  /** If the retention timer is late, this process was paused. Then it asks the other nodes what they hold now. */
-  #checkForPause(now: number): void {
-    if (now < this.#retentionAt + LATE_TIMER_MS || this.#retentionAt === 0) return;
-    this.#retentionAt = now;
-    this.#takeover.askAgain(now);
-  }
-
   tick(now: number): void {
-    this.#checkForPause(now);
+    this.lease.tick(now);
     this.#takeover.tick(now);
-    if (now >= this.#receiver.answerAt) this.#receiver.answerAsks('due', now);
+    if (now >= this.#receiver.answerAt) this.#receiver.answerOverdueAsks(now);
     this.#journal?.tick(now);
     if (now >= this.#timeoutCheckAt) {
       this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
@@ -258,7 +266,8 @@ export class Channels {
       this.#retention.sweep(now, RETENTION_INTERVAL_MS, COST_PER_SHARE);
       this.#eviction.tick(now);
       this.store.tick(now);
-      this.#keyUpkeep.tick();
+      this.#keyUpkeep.tick(now);
+      this.#formerSlots.tick(now);
       this.#takeover.forgetAwaited(now);
       if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
     }
@@ -280,7 +289,7 @@ export class Channels {
   nextWakeAt(): number {
     const timeoutCheckAt = this.#delivery.hasWaitingPublishes ? this.#timeoutCheckAt : Number.POSITIVE_INFINITY;
     const journalAt = this.#journal?.nextWakeAt() ?? Number.POSITIVE_INFINITY;
-    const takeoverAt = Math.min(this.#takeover.nextWakeAt(), this.#receiver.answerAt);
+    const takeoverAt = Math.min(this.#takeover.nextWakeAt(), this.#receiver.answerAt, this.lease.renewAt);
     return Math.min(timeoutCheckAt, journalAt, takeoverAt, this.#sender.nextWakeAt(), this.#retentionAt, this.#syncAt);
   }
 
@@ -293,17 +302,20 @@ export class Channels {
   flush(now: number): void {
     if (this.#failure !== null) throw this.#failure;
     this.#appendsSinceFlush = 0;
+    this.lease.update(now);
     this.#journal?.flush();
     this.#takeover.flush(now);
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
     this.#eviction.keepUp(now);
+    // the roster has to see the user before a short visit ends, or the user would only seem to be missing
+    for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);
   }
 
-  /** Everything that is held, as journal records for `restore`. The caller may read them over several turns. */
+  /** All but former slots, which hear of no deletions, as journal records for `restore`. The caller may read them over several turns. */
   backup(): Iterable<Uint8Array> {
-    return copyStore(this.store);
+    return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
   }
 
   stats() {

@@ -3,7 +3,7 @@
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Table } from '../table/table.js';
-import type { ParentSlot, SlotLog } from './log.js';
+import type { ParentSlot, Replica, SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
 import { Peer } from './peer.js';
 import type { LivePeer } from './ports.js';
@@ -26,12 +26,16 @@ export class Copies {
   #requiredHolders = 1;
   #refusesPublishes = false;
   #lastRequest = 0;
+  /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
+  readonly #missing = new Map<NodeId, number>();
+  readonly #isRefusing: (peer: NodeId) => boolean;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
   /** Results of `targetsOf`, by slot. */
   #targets: (readonly Peer[] | undefined)[] = [];
 
-  constructor(options: ChannelsOptions, self: LivePeer) {
+  constructor(options: ChannelsOptions, self: LivePeer, isRefusing: (peer: NodeId) => boolean) {
+    this.#isRefusing = isRefusing;
     this.#options = options;
     this.self = self;
   }
@@ -71,9 +75,9 @@ export class Copies {
     return [...this.#peers.values()].filter((peer) => peer.isLive);
   }
 
-  connect(id: NodeId, generation: Generation, now: number): Peer {
+  connect(id: NodeId, generation: Generation, wire: number, now: number): Peer {
     const peer = this.peer(id);
-    peer.connect(generation);
+    peer.connect(generation, wire);
     this.#changedAt = now;
     return peer;
   }
@@ -97,6 +101,7 @@ export class Copies {
     now: number,
     machines: number,
   ): { readonly gained: Slot[]; readonly lost: Slot[] } {
+    this.#noteMissing(table, now);
     this.#table = table;
     this.#targets = new Array(table.owners.length);
     this.#changedAt = now;
@@ -112,6 +117,12 @@ export class Copies {
     this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
     return this.#takeRoles(table);
+  }
+
+  #noteMissing({ members }: Table, now: number): void {
+    for (const id of this.#away) this.#missing.set(id, now);
+    for (const { id } of members) this.#missing.delete(id);
+    for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
   }
 
   #takeRoles(table: Table): { gained: Slot[]; lost: Slot[] } {
@@ -157,23 +168,71 @@ export class Copies {
     return slot < this.#roles.length;
   }
 
-  /**
-   * Whether a publisher that is unknown here is unknown to all nodes. That is so if every member is alive and linked, and neither
-   * table nor links have changed for a while. Otherwise its earlier messages may be on the other side of a partition. With `acks`
-   * 1, messages may be lost with their node anyway, so dead members do not matter, and a tenth of the wait is enough.
-   */
-  knowsEveryPublisher(now: number): boolean {
-    const { acks, lostLogSearchMs } = this.#options;
-    const mayLoseMessages = acks === 1;
-    const waitMs = mayLoseMessages ? lostLogSearchMs / 10 : lostLogSearchMs;
-    if (this.#table === null || now - this.#changedAt < waitMs) return false;
-    const others = this.#table.members.filter(({ id }) => id !== this.self.id);
-    return others.every(({ id, live }) => (live ? this.peer(id).isUp : mayLoseMessages));
+  // what other nodes may hold or do
+
+  get hasOtherMembers(): boolean {
+    return this.#table?.members.some(({ id }) => id !== this.self.id) ?? false;
   }
 
-  /** Every member is alive and linked, and neither the table nor a link has changed for this long. */
-  isStableFor(ms: number, now: number): boolean {
-    return now - this.#changedAt >= ms && this.knowsEveryPublisher(now);
+  /** The members that are not live. */
+  get #away(): NodeId[] {
+    return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);
+  }
+
+  get #isLinkedWithAll(): boolean {
+    return this.livePeers().every(({ isUp }) => isUp);
+  }
+
+  /** How many peers have to confirm this node's lease. None if it owns nothing, or too few are running to commit without it. */
+  get witnessesNeeded(): number {
+    const members = this.#table?.members ?? [];
+    if (!members.some(({ id, live }) => live && id === this.self.id)) return 0;
+    const running = members.filter(({ id }) => id !== this.self.id && !this.#isRefusing(id));
+    return running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
+  }
+
+  /**
+   * Whether each owner has all acknowledged entries of its slots by now: too few nodes are away to hold one alone, and neither table
+   * nor links have changed for a while. With `acks` 1, messages may be lost with their node anyway, so dead members do not matter,
+   * and a tenth of the wait is enough.
+   */
+  hasAllEntries(now: number): boolean {
+    const { acks, lostLogSearchMs } = this.#options;
+    const waitMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
+    if (this.#table === null || now - this.#changedAt < waitMs || !this.#isLinkedWithAll) return false;
+    const away = this.#away;
+    // where fewer than `acks` nodes may commit, one that is still running may do so on the other side of a split
+    const mayCommit = away.length >= acks || (away.length >= this.#requiredHolders && !away.every(this.#isRefusing));
+    return acks === 1 || !mayCommit;
+  }
+
+  /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
+  isWholeFor(ms: number, now: number): boolean {
+    if (now - this.#changedAt < ms || this.#away.length > 0 || !this.#isLinkedWithAll) return false;
+    return [...this.#missing.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
+  }
+
+  /** The node holds the slot by the table, or by the next one. */
+  isHolder(id: NodeId, slot: Slot): boolean {
+    return [this.#table, this.#nextTable].some((table) => table?.holdersOf(slot).includes(id));
+  }
+
+  /** This node is no longer a holder of the slot, and the owner has confirmed all that it has of it. */
+  hasHandedOver(slot: SlotState): boolean {
+    if (this.#table === null || this.#table.holdersOf(slot.number).includes(this.self.id)) return false;
+    const [owner] = this.targetsOf(slot);
+    if (owner === undefined) return false;
+    return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
+  }
+
+  /** Forgets what former holders of the slot have confirmed, because they give it up. */
+  forgetFormerHolders(slot: SlotState): void {
+    const targets: readonly Replica[] = this.targetsOf(slot);
+    for (const log of slot.logs) {
+      const others = log.replicas.filter((peer) => !targets.includes(peer) && this.#peers.has(peer.id));
+      const former = others.filter(({ id }) => !this.isHolder(id, slot.number));
+      if (former.length > 0) log.removePeers(new Set(former));
+    }
   }
 
   /** Whether all nodes that held the slot have failed, and this node has nothing that they wrote. Its history may be lost then. */

@@ -6,8 +6,10 @@
 
 import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
+import { RemovedIdsBySlot } from '../memory/removed-ids.js';
 import type { Slices, Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
 import type { Channel } from './channel.js';
@@ -20,6 +22,9 @@ type Published = number | 'deleted' | 'removed' | null;
 type EntryAt = (channel: Channel, address: number) => EntryReader;
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
+/** What happens to the id of a removed message: it is free at once, or stays taken for a while, on this node or also on new copies. */
+type RemovedId = 'free' | 'remember' | 'pass on';
+
 /** The cost of freeing an id: see ../slices.ts. */
 const FREE_COST = 2;
 
@@ -28,6 +33,9 @@ export class Deduplicator {
   readonly #entryAt: EntryAt;
   readonly #idTtlMs: number;
   readonly #ids = new KnownIds();
+  readonly #removedIds = new RemovedIdsBySlot();
+  /** When removed ids were last forgotten. */
+  #idsForgottenAt = 0;
   #producers = 0;
   /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
   #forgottenSeenAt = 0;
@@ -110,20 +118,41 @@ export class Deduplicator {
     channel.addDuplicate(entry, duplicate, original);
   }
 
-  onEntryRemoved(channel: Channel, entry: EntryReader, now: number): void {
+  onEntryRemoved(channel: Channel, entry: EntryReader, id: RemovedId, now: number): void {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
-    if (hasId) this.#ids.markRemoved(hashOf(channel, entry));
+    if (hasId) this.#markRemoved(channel, hashOf(channel, entry), id);
     else if (this.#freeing.size > 0)
       for (const before of this.#freeing.get(channel) ?? []) this.#free(channel, entry, before);
-    if (entry.isErased && (hasId || !entry.hasExplicitId)) this.#ids.markRemoved(hashOfDeleted(channel, entry));
+    if (entry.isErased && (hasId || !entry.hasExplicitId))
+      this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
   }
 
-  /** Frees the ids of the channel's messages up to this stamp. Returns the later entries that are no duplicates after all. */
-  freeIds(channel: Channel, stamp: number): number[] {
-    const before = channel.clearedStamp;
-    if (stamp <= before) return [];
-    channel.setClearedStamp(stamp);
+  #markRemoved(channel: Channel, hash: number, id: RemovedId): void {
+    if (id === 'free') return this.#ids.delete(hash);
+    this.#ids.markRemoved(hash);
+    if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
+  }
+
+  /** The hashes of up to `count` ids of the messages that the slot has lost last, for a copy that has missed them. */
+  removedIdsOf(slot: Slot, count: number): readonly number[] {
+    return this.#removedIds.latest(slot, count);
+  }
+
+  learnRemovedIds(slot: Slot, hashes: readonly number[]): void {
+    for (const hash of hashes) {
+      if (this.#ids.has(hash)) continue;
+      this.#ids.addRemoved(hash);
+      this.#removedIds.add(slot, hash);
+    }
+  }
+
+  /**
+   * Frees the ids of a channel that was just cleared. `before`: its previous `clearedStamp`. Returns the later entries that are no
+   * duplicates after all.
+   */
+  freeIds(channel: Channel, before: number): number[] {
+    const stamp = channel.clearedStamp;
     const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
@@ -258,7 +287,10 @@ export class Deduplicator {
   }
 
   tick(now: number): void {
-    this.#ids.tick(now, this.#idTtlMs);
+    if (now - this.#idsForgottenAt < this.#idTtlMs) return;
+    this.#idsForgottenAt = now;
+    this.#ids.forgetEarlier();
+    this.#removedIds.forgetEarlier();
   }
 }
 

@@ -1,21 +1,22 @@
 /** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
-import { idToDelete, messageIdOf } from '../../wire/entry.js';
+import { idToDelete } from '../../wire/entry.js';
 import type { Slices, Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
 import { type Entries, editOf } from './entries.js';
 import type { KeyStore } from './key-store.js';
 
-/** Costs (../slices.ts) of erasing an entry in its channel, and one that is kept as the value of a key. */
+/** The cost (../slices.ts) of erasing an entry. */
 const ERASE_COST = 3;
-const ERASE_KEPT_COST = 10;
 
 export class Deletions {
+  /** Channels that begin with entries which a clearing has erased. A full node removes those first. */
+  readonly cleared = new Set<Channel>();
   readonly #entries: Entries;
   readonly #deduplicator: Deduplicator;
   readonly #keys: KeyStore;
   readonly #slices: Slices;
-  #erased = 0;
+  #discarded = 0;
   #count = 0;
 
   constructor(entries: Entries, deduplicator: Deduplicator, keys: KeyStore, slices: Slices) {
@@ -25,14 +26,19 @@ export class Deletions {
     this.#entries = entries;
   }
 
-  /** Number of entries whose data this process has erased. */
-  get erased(): number {
-    return this.#erased + this.#keys.erased;
+  /** Rises whenever the journal may have come to hold text that is deleted. */
+  get discarded(): number {
+    return this.#discarded;
   }
 
   /** Number of deletions that are held. */
   get count(): number {
     return this.#count;
+  }
+
+  /** This node has dropped entries that may have been deleted, and so must leave the journal. */
+  onDiscarded(): void {
+    this.#discarded++;
   }
 
   /** Handles a new entry, which may be a deletion, or a message whose deletion arrived before it. */
@@ -43,39 +49,44 @@ export class Deletions {
     const id = idToDelete(entry);
     if (id === undefined) return;
     this.#count++;
-    const clearedBefore = channel.deletionNaming(null)?.stamp ?? 0;
+    this.onDiscarded();
     channel.addDeletion({ stamp, id, askedAt });
-    if (id === null) this.freeIds(channel, stamp, now);
+    if (id === null) return this.#clear(channel, stamp, now);
     this.#keys.onDeletion(channel.name, id, stamp);
-    if (id === null) return this.#slices.start(this.#clear(channel, clearedBefore, stamp));
     for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
   }
 
-  /** The channel was cleared at this stamp, or may have been. */
-  freeIds(channel: Channel, stamp: number, now: number): void {
-    for (const address of this.#deduplicator.freeIds(channel, stamp)) {
+  /** The channel was cleared at this stamp, by an entry that another node has removed. 0 if it never was. */
+  onRemovedClearing(channel: Channel, stamp: number, now: number): void {
+    channel.onRemovedClearing(stamp);
+    this.#clear(channel, stamp, now);
+  }
+
+  #clear(channel: Channel, stamp: number, now: number): void {
+    const before = channel.clearedStamp;
+    if (stamp <= before) return;
+    this.onDiscarded();
+    channel.onCleared(stamp);
+    this.#keys.onClearing(channel.name, stamp);
+    for (const address of this.#deduplicator.freeIds(channel, before)) {
       const entry = this.#entries.at(address);
       if (entry.hasTags) this.#keys.onAdded(entry, false, now);
     }
+    if (channel.length > 0) this.cleared.add(channel);
+    this.#slices.start(this.#eraseAll(channel, before));
   }
 
-  /** The values of a slot are gone from memory, and must leave the journal as deleted messages do. */
-  onGivenUp(): void {
-    this.#erased++;
-  }
-
-  *#clear(channel: Channel, firstStamp: number, lastStamp: number): Work {
-    for (const address of this.#entries.between(channel, firstStamp, lastStamp)) {
+  *#eraseAll(channel: Channel, firstStamp: number): Work {
+    // a later entry may repeat a value from before the clearing
+    for (const address of this.#entries.between(channel, firstStamp, channel.lastStamp)) {
       this.#eraseIfDeleted(channel, address);
       yield ERASE_COST;
     }
-    while (this.#keys.clearNext(channel.name)) yield ERASE_KEPT_COST;
   }
 
   /** Clearing a long channel takes several turns. Call this before an entry is read or copied, so that no reader gets it meanwhile. */
   eraseIfCleared(channel: Channel, address: number): void {
-    const clearing = channel.deletionNaming(null);
-    if (clearing !== undefined && this.#entries.stampOf(address) < clearing.stamp)
+    if (channel.clearedStamp > 0 && channel.isCleared(this.#entries.at(address)))
       this.#eraseIfDeleted(channel, address);
   }
 
@@ -83,6 +94,7 @@ export class Deletions {
   onRemoving(channel: Channel, address: number): void {
     this.eraseIfCleared(channel, address);
     const entry = this.#entries.at(address);
+    if (channel.length === 1 || entry.stamp >= channel.clearedStamp) this.cleared.delete(channel);
     const id = entry.isDeletion ? idToDelete(entry) : undefined;
     if (id === undefined) return;
     this.#count--;
@@ -92,17 +104,16 @@ export class Deletions {
   #eraseIfDeleted(channel: Channel, address: number): void {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
-    // an edit is deleted only with its message, because readers could not go back to the earlier data
-    const id = entry.tagged?.replaces ?? messageIdOf(entry);
-    const isDeleted = entry.stamp < (channel.deletionOf(id)?.stamp ?? 0);
+    const isCleared = channel.isCleared(entry);
+    const isDeleted = isCleared || entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
     // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
     const others = channel.otherEntriesOf(address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;
     // `entry` is no longer valid, because `at` always returns the same object
     channel.onErasing(this.#entries.at(address));
     this.#entries.at(address).erase();
-    this.#keys.onErased(this.#entries.at(address));
-    this.#erased++;
+    if (!isCleared) this.#keys.onErased(this.#entries.at(address));
+    this.onDiscarded();
     for (const other of others) this.#eraseIfDeleted(channel, other);
   }
 }

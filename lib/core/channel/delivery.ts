@@ -154,10 +154,7 @@ export class Delivery {
       const part = channel.partOf(log);
       if (channel.hasDuplicates && this.#mustSkip(channel, this.#store.entries.addressOf(channel, log, s))) {
         this.#skip(channel, part, s, now);
-      } else {
-        channel.setDelivered(part, s, stamp);
-        this.#deliver(channel, next.toEntry(), now);
-      }
+      } else if (channel.setDelivered(part, s, stamp)) this.#deliver(channel, next.toEntry(), now);
     }
     if (pending.length > 0) return;
     this.#uncommitted.delete(log);
@@ -175,7 +172,7 @@ export class Delivery {
     for (let i = entries.indexOfUndelivered(channel); i < channel.length; i++) {
       const address = channel.at(i)!;
       const part = entries.partAt(channel, address);
-      const { s, stamp, previous } = entries.at(address);
+      const { s, stamp, previous } = this.#store.entryAt(channel, address);
       const { log } = part;
       if (s <= part.deliveredUpTo) continue;
       const isCommitted = s <= log.committed;
@@ -188,6 +185,8 @@ export class Delivery {
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
       if (channel.setDelivered(part, previous)) this.addGap(channel, now);
+      // readers may drop newer messages when they get this clearing, and may have skipped some whose ids it has freed
+      if (stamp === channel.clearedStamp && stamp < channel.deliveredStamp) this.addGap(channel, now);
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
         channel.setDelivered(part, s, stamp);
@@ -298,6 +297,13 @@ export class Delivery {
         this.#answer(pending.at(i)!, TIMED_OUT);
     }
     this.#answerWaiting(({ since }) => since <= oldest, TIMED_OUT);
+  }
+
+  /** Other nodes may own this one's slots soon, so publishers have to ask again whether their messages count. */
+  onLeaseLapsed(): void {
+    for (const pending of this.#uncommitted.values())
+      for (let i = pending.first; i < pending.end; i++) this.#answer(pending.at(i)!, SLOT_MOVED);
+    this.#answerWaiting(() => true, SLOT_MOVED);
   }
 
   /**

@@ -42,7 +42,8 @@ export class Entries extends Segments {
     this.#idIndexBytes -= ids.bytes;
     if (entry.hasExplicitId) ids.add(entry.explicitId, user, stamp, length);
     if (entry.seq > 0) ids.add(numberedId(entry), user, stamp, length);
-    if (entry.isEdit) ids.add(editOf(entry.tagged!.replaces!), user, stamp, length);
+    const earlierId = entry.tagged?.replaces ?? entry.tagged?.repeats;
+    if (earlierId !== undefined) ids.add(editOf(earlierId), user, stamp, length);
     this.#idIndexBytes += ids.bytes;
   }
 
@@ -197,7 +198,7 @@ function numberedId({ publisher, seq }: Pick<NewMessage, 'publisher' | 'seq'>): 
   return messageIdOf({ explicitId: '', publisher, seq });
 }
 
-/** The name under which the index has the edits of a message. No id has a line break. */
+/** The name under which the index has the edits and the repetitions of a message. No id has a line break. */
 export function editOf(id: string): string {
   return `\n${id}`;
 }

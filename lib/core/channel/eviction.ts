@@ -68,10 +68,11 @@ export class Eviction {
     return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
   }
 
-  /** Removes first the messages of users who take too much memory, then any, and finally empty channels. */
+  /** Removes first what is cleared, then the messages of users who take too much memory, then any, and finally empty channels. */
   *#evict(): Generator<number, void> {
     const { userBytes } = this.#store;
-    this.#warn();
+    yield* this.#evictCleared();
+    if (this.#isFull) this.#warn();
     for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
     yield* this.#evictOldest(null);
     for (const channel of this.#store.channels) {
@@ -80,6 +81,19 @@ export class Eviction {
       yield REMOVE_COST;
     }
     this.#isStuck = this.#isFull;
+  }
+
+  *#evictCleared(): Generator<number, void> {
+    const store = this.#store;
+    for (const channel of store.deletions.cleared) {
+      while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < channel.clearedStamp) {
+        if (!this.#isFull) return;
+        store.removeFirst(channel, 'size', this.#now);
+        yield REMOVE_COST;
+      }
+      if (channel.length === 0 || store.mayRemoveFirst(channel)) store.deletions.cleared.delete(channel);
+      yield VISIT_COST;
+    }
   }
 
   /** A message takes all earlier ones in its channel with it. */

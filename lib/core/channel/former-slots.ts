@@ -1,41 +1,69 @@
-/** Keys never expire, so a former holder of their slot has to give it up, and must be sent all of it if it is a holder again. */
-import type { NodeId, Slot } from '../../wire/ids.js';
+/** A former holder of a slot hears of no deletions, so it gives the slot up, and must be sent all of it if it is a holder again. */
 import type { Slices } from '../slices.js';
 import type { Copies } from './copies.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
 /** Costs (../slices.ts) of checking a slot, of removing one of its entries, and of giving up the rest. */
-const CHECK_COST = 1;
+const CHECK_COST = 2;
 const REMOVE_COST = 5;
 const GIVE_UP_COST = 100;
+/** All slots are checked this many times within `formerHolderMs`. */
+const CHECKS = 5;
 
 export class FormerSlots {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #slices: Pick<Slices, 'now'>;
-  /** Slots with keys of which this node is not a holder, and since when. */
-  readonly #since = new Map<Slot, number>();
+  readonly #checkAll: (budget: number) => void;
+  #checkAt = 0;
+  /** Slots of which this node is not a holder, and since when they have had this last stamp. */
+  readonly #quiet = new Map<SlotState, { readonly since: number; readonly lastStamp: number }>();
   /** The slot whose entries are being removed. */
   #leaving: SlotState | null = null;
 
-  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now'>) {
+  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now' | 'job'>) {
     this.#store = store;
     this.#copies = copies;
     this.#slices = slices;
+    this.#checkAll = slices.job(
+      () => this.#checkInSteps(),
+      () => true,
+    );
   }
 
-  /** Gives up the slot if it is time. Its entries go first, one by one, as retention would remove them. */
-  *check(number: Slot): Generator<number, void> {
-    yield CHECK_COST;
-    const slot = this.#store.findSlot(number);
-    if (slot === undefined || this.#copies.table === null) return;
-    const holders = [this.#copies.table, this.#copies.nextTable].flatMap((table) => table?.holdersOf(number) ?? []);
-    this.#forgetFormerHolders(slot, holders);
-    if (!this.#isDue(slot, holders)) return;
+  tick(now: number): void {
+    if (now < this.#checkAt || !this.#copies.hasOtherMembers) return;
+    this.#checkAt = now + this.#store.options.formerHolderMs / CHECKS;
+    this.#checkAll(0);
+  }
+
+  /**
+   * Gives up at once what is left of the slot that is half given up. Call it before a table changes, a peer connects or entries
+   * arrive, because no peer would send this node the removed entries again.
+   */
+  finish(): void {
+    const slot = this.#leaving;
+    this.#leaving = null;
+    if (slot === null || !this.#copies.hasHandedOver(slot)) return;
+    this.#quiet.delete(slot);
+    this.#store.giveUp(slot, this.#slices.now);
+  }
+
+  *#checkInSteps(): Generator<number, void> {
+    for (const slot of this.#store.slots) {
+      yield CHECK_COST;
+      if (slot.logs.length === 0) continue;
+      this.#copies.forgetFormerHolders(slot);
+      if (this.#isDue(slot)) yield* this.#giveUp(slot);
+    }
+  }
+
+  /** Its entries go first, one by one, as retention would remove them. */
+  *#giveUp(slot: SlotState): Generator<number, void> {
     this.#leaving = slot;
     for (const channel of [...slot.channels]) {
-      while (this.#leaving === slot && channel.length > 0 && this.#ownerHasAll(slot)) {
+      while (this.#leaving === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
         this.#store.removeFirst(channel, 'size', this.#slices.now);
         yield REMOVE_COST;
       }
@@ -44,41 +72,16 @@ export class FormerSlots {
     yield GIVE_UP_COST;
   }
 
-  /** Gives up at once what is left of that slot. If this node became its holder again, no peer would send it the removed entries. */
-  finish(): void {
-    const slot = this.#leaving;
-    this.#leaving = null;
-    if (slot === null || !this.#ownerHasAll(slot)) return;
-    this.#since.delete(slot.number);
-    this.#store.giveUp(slot, this.#slices.now);
-  }
-
-  /** Forgets what other former holders have confirmed, because they give up the slot too. */
-  #forgetFormerHolders(slot: SlotState, holders: readonly NodeId[]): void {
-    const targets = this.#copies.targetsOf(slot);
-    const others = new Set(
-      [...this.#copies.peers].filter((peer) => !holders.includes(peer.id) && !targets.includes(peer)),
-    );
-    for (const log of slot.logs) log.removePeers(others);
-  }
-
-  #isDue(slot: SlotState, holders: readonly NodeId[]): boolean {
-    const { number } = slot;
+  /** A slot that still gets entries is an extra copy, on which commits may depend. */
+  #isDue(slot: SlotState): boolean {
     const { now } = this.#slices;
-    if (holders.includes(this.#copies.self.id)) {
-      this.#since.delete(number);
+    if (this.#copies.isHolder(this.#copies.self.id, slot.number)) {
+      this.#quiet.delete(slot);
       return false;
     }
-    const since = this.#since.get(number) ?? now;
-    this.#since.set(number, since);
-    const hasWaited = now - since >= this.#store.options.formerHolderMs;
-    return hasWaited && this.#copies.isStableFor(0, now) && this.#ownerHasAll(slot);
-  }
-
-  #ownerHasAll(slot: SlotState): boolean {
-    const [owner] = this.#copies.targetsOf(slot);
-    return (
-      owner !== undefined && slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end)
-    );
+    const { lastStamp } = slot;
+    if (this.#quiet.get(slot)?.lastStamp !== lastStamp) this.#quiet.set(slot, { since: now, lastStamp });
+    const hasWaited = now - this.#quiet.get(slot)!.since >= this.#store.options.formerHolderMs;
+    return hasWaited && this.#copies.hasAllEntries(now) && this.#copies.hasHandedOver(slot);
   }
 }

@@ -26,8 +26,8 @@ export class Journal {
   #stepAt = Number.POSITIVE_INFINITY;
   #bytes = 0;
   #rewrittenAt = 0;
-  /** `Deletions.erased` at the start of the last rewrite. */
-  #erasedAtRewrite = 0;
+  /** `Deletions.discarded` at the start of the last rewrite. */
+  #discardedAtRewrite = 0;
   /** Infinity until a rewrite is complete, so that growth does not start another. */
   #bytesAfterRewrite = Number.POSITIVE_INFINITY;
   #hasBegun = false;
@@ -66,7 +66,6 @@ export class Journal {
     if (this.#failure !== null) throw this.#failure;
     if (this.#pieces.length === 0) return;
     if (!this.#hasBegun) this.#beginFile();
-    if (this.#store.keys.wasUsed) this.#port.excludeOldReleases?.();
     const record = this.#pieces.take();
     this.#bytes += record.length;
     try {
@@ -80,7 +79,7 @@ export class Journal {
   /** Begins a new journal. `tick` then copies everything that is held into it, step by step. */
   startRewrite(now: number): void {
     this.#rewrittenAt = now;
-    this.#erasedAtRewrite = this.#store.deletions.erased;
+    this.#discardedAtRewrite = this.#store.deletions.discarded;
     this.flush();
     this.#beginFile();
     this.#bytesAfterRewrite = Number.POSITIVE_INFINITY;
@@ -126,7 +125,7 @@ export class Journal {
   needsRewrite(now: number): boolean {
     const { journalGrowth, journalBytesMin } = this.#store.options;
     const hasDeleted =
-      this.#store.deletions.erased > this.#erasedAtRewrite && now - this.#rewrittenAt >= DELETED_KEPT_MS;
+      this.#store.deletions.discarded > this.#discardedAtRewrite && now - this.#rewrittenAt >= DELETED_KEPT_MS;
     return hasDeleted || this.#bytes > Math.max(journalBytesMin, this.#bytesAfterRewrite * journalGrowth);
   }
 }

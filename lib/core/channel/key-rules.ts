@@ -3,10 +3,10 @@ import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
 import { lengthOf } from '../../wire/entry-head.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
 import { findMessage, idEditedBy } from './edits.js';
-import { bytesOfNewKey } from './keys.js';
+import { growthOf, isShown } from './keys.js';
 import type { ChannelStore } from './store.js';
 
-const KEY_EXISTS = refusal('exists');
+export const KEY_EXISTS = refusal('exists');
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
 const NEEDS_USER = refusal('bad-request', "`while: 'connected'` needs a user; an app names one with `as`");
 const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
@@ -17,33 +17,16 @@ const NOT_EDITABLE = refusal('bad-request', 'a message with a key is not edited;
 /** Null if the message may be stored. */
 export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): AppendResult | null {
   if (entry.while !== undefined && (entry.user === '' || entry.user === ANONYMOUS)) return NEEDS_USER;
-  if (entry.ifAbsent && isSet(store, entry.channel, key)) return KEY_EXISTS;
-  for (;;) {
-    const refused = refusalOfSize(store, key, entry);
-    if (refused === null) return null;
-    // kept values that are deleted, but not erased yet, make room
-    const mayFitNow = refused === MEMORY_FULL ? store.keys.clearNextOfAny() : store.keys.clearNext(entry.channel);
-    if (!mayFitNow) return refused;
-  }
-}
-
-/** Clearing a channel takes several turns, but counts at once. */
-function isSet(store: ChannelStore, channel: string, key: string): boolean {
-  const { length = 0, stamp = 0 } = store.keys.of(channel)?.newestOf(key) ?? {};
-  const clearedBefore = store.channel(channel)?.deletionNaming(null)?.stamp ?? 0;
-  return length > 0 && stamp >= Math.max(clearedBefore, store.keys.clearingBefore(channel));
-}
-
-function refusalOfSize({ keys }: ChannelStore, key: string, entry: Entry): AppendResult | null {
+  const { keys } = store;
   const ofChannel = keys.of(entry.channel);
-  const old = ofChannel?.newestOf(key);
-  const hasValue = old !== undefined && old.length > 0;
-  const isRemoval = entry.data === 'null';
-  const limit = keys.limitOf(entry.channel);
-  if (!hasValue && !isRemoval && (ofChannel?.count ?? 0) >= limit)
+  const hasValue = isShown(ofChannel?.newestOf(key));
+  if (entry.ifAbsent && hasValue) return KEY_EXISTS;
+  if (entry.data === 'null') return null;
+  const limit = keys.limitsOf(entry.channel).keys;
+  if (!hasValue && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
-  const growth = (isRemoval ? 0 : lengthOf(entry)) - (old?.length ?? -bytesOfNewKey(key, ofChannel));
-  return growth <= 0 || keys.hasRoomFor(growth) ? null : MEMORY_FULL;
+  const growth = growthOf(ofChannel, key, lengthOf(entry));
+  return growth <= 0 || keys.reservedBytes + growth <= keys.reservedBytesMax ? null : MEMORY_FULL;
 }
 
 /** Null if the message may be stored. `id`: of the message to edit. */

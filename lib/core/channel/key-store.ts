@@ -2,16 +2,26 @@
  * The keys of all channels on this node. When retention removes a keyed entry from its channel, a copy of it is kept here. Kept
  * entries go to peers, the journal and backups before the logs of their slot, so a node that holds a log has all its values.
  */
-import { type Entry, messageIdOf } from '../../wire/entry.js';
+import { type Entry, idToDelete } from '../../wire/entry.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
-import { markKept, viewOf } from '../../wire/entry-head.js';
+import { keptCopyOf, stampOf, versionOf } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
-import { type Kept, Keys, type Newest } from './keys.js';
-import type { ChannelsOptions } from './options.js';
+import type { Slices, Work } from '../slices.js';
+import { censusName } from './census.js';
+import { bytesOfKept, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
+import type { ChannelsOptions, KeyLimits } from './options.js';
 
 /** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
-const MEMORY_SHARE = 1 / 2;
+const VALUES_SHARE = 1 / 2;
+/** Tombstones may take this share. Beyond it, the oldest are forgotten. */
+const TOMBSTONES_SHARE = 1 / 8;
+/** The operator is warned when the values, or the keys of a channel, reach this share of their limit. */
+const NEARLY_FULL_SHARE = 3 / 4;
+/** A lower limit on the keys of a channel is probably meant to be reached. */
+const WARNED_KEYS_MIN = 100;
+/** The cost (../slices.ts) of releasing a kept entry of a channel that was cleared. */
+const RELEASE_COST = 1;
 
 /**
  * A keyed message or an edit was stored twice, by two owners. Readers get only one of the two entries, so they may disagree on
@@ -22,39 +32,43 @@ export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'repla
   readonly value: Entry | undefined;
 }
 
-interface Clearing {
-  readonly before: number;
-  readonly unchecked: Iterator<Kept, undefined>;
-  left: number;
-}
-
 interface SlotKeys {
   readonly channels: Set<Keys>;
-  /** By rising number. */
+  /** By rising number. Entries of a channel that was cleared stay here for a few turns. */
   readonly kept: Set<Kept>;
+}
+
+export interface KeyStorePorts {
+  readonly slices: Pick<Slices, 'start'>;
+  /** This node no longer remembers that a key of the channel was removed. */
+  onPurged(channel: string): void;
 }
 
 export class KeyStore {
   /** By channel and key, or by channel and edited message. */
   readonly disputes = new Map<string, Dispute>();
   readonly #options: ChannelsOptions;
+  readonly #ports: KeyStorePorts;
   readonly #channels = new Map<string, Keys>();
   /** The slots that have keys. */
   readonly #slots = new Map<Slot, SlotKeys>();
   readonly #withBound = new Set<Keys>();
-  /** By channel. */
-  readonly #clearings = new Map<string, Clearing>();
+  readonly #withAge = new Set<Keys>();
+  readonly #nearlyFull = new Set<Keys>();
+  /** Kept entries that remove their key, in the order in which they were kept. */
+  readonly #tombstones = new Set<Kept>();
   readonly #reader = new EntryReader();
+  readonly #otherReader = new EntryReader();
   #lastNumber = 0;
   #bytes = 0;
-  /** Memory that the keys take once all their values are kept. */
   #reservedBytes = 0;
+  #tombstoneBytes = 0;
   #count = 0;
-  #erased = 0;
   #wasUsed = false;
 
-  constructor(options: ChannelsOptions) {
+  constructor(options: ChannelsOptions, ports: KeyStorePorts) {
     this.#options = options;
+    this.#ports = ports;
   }
 
   /** Memory that is taken besides the entries in channels. */
@@ -62,23 +76,27 @@ export class KeyStore {
     return this.#bytes;
   }
 
+  /** Memory that the values take once all of them are kept. */
+  get reservedBytes(): number {
+    return this.#reservedBytes;
+  }
+
+  get reservedBytesMax(): number {
+    return this.#options.historyBytesPerNode * VALUES_SHARE;
+  }
+
+  get isNearlyFull(): boolean {
+    return this.#reservedBytes >= this.reservedBytesMax * NEARLY_FULL_SHARE;
+  }
+
+  /** Channels that will soon have as many keys as they may. */
+  get nearlyFull(): ReadonlySet<Keys> {
+    return this.#nearlyFull;
+  }
+
   /** Number of keys that have a value. */
   get count(): number {
     return this.#count;
-  }
-
-  /** Number of kept entries that deletions have erased. */
-  get erased(): number {
-    return this.#erased;
-  }
-
-  get all(): Iterable<Keys> {
-    return this.#channels.values();
-  }
-
-  /** The slots that have keys. */
-  get slots(): Iterable<Slot> {
-    return this.#slots.keys();
   }
 
   /** Channels with values that last only while their user is there. */
@@ -86,7 +104,12 @@ export class KeyStore {
     return this.#withBound;
   }
 
-  /** This node has stored a key or an edit, which nodes of wire version 1 and readers of format 2 do not understand. */
+  /** Channels whose keys expire. */
+  get withAge(): ReadonlySet<Keys> {
+    return this.#withAge;
+  }
+
+  /** This node has stored a key or an edit, which nodes of wire version 1 do not understand. */
   get wasUsed(): boolean {
     return this.#wasUsed;
   }
@@ -99,15 +122,30 @@ export class KeyStore {
     return (this.#slots.get(slot)?.kept.size ?? 0) > 0;
   }
 
-  limitOf(channel: string): number {
-    return this.of(channel)?.limit ?? this.#options.keyLimits.find(({ pattern }) => matches(pattern, channel))!.keys;
+  /** The kept entries of the slot, by rising number. */
+  *keptIn(slot: Slot): Iterable<Kept> {
+    for (const kept of this.#slots.get(slot)?.kept ?? []) if (this.#isCurrent(kept)) yield kept;
   }
 
-  hasRoomFor(bytes: number): boolean {
-    return this.#reservedBytes + bytes <= this.#options.historyBytesPerNode * MEMORY_SHARE;
+  #isCurrent({ keys }: Kept): boolean {
+    return this.of(keys.channel) === keys;
   }
 
-  // what happens to the entries of channels
+  limitsOf(channel: string): KeyLimits {
+    return this.of(channel)?.limits ?? this.#options.keyLimits.find(({ pattern }) => matches(pattern, channel))!;
+  }
+
+  /** Valid until the next call. */
+  read({ bytes }: Kept): EntryReader {
+    return this.#reader.read(bytes, 0);
+  }
+
+  toEntry(kept: Kept): Entry {
+    const entry = this.read(kept);
+    return entry.toEntry(entry.log, entry.channel, '');
+  }
+
+  // what happens to the entries of channels; those that a clearing has deleted must not be passed
 
   /** An entry with tagged fields was added to its channel. `isDisputed`: see `Dispute`. */
   onAdded(entry: EntryReader, isDisputed: boolean, now: number): void {
@@ -128,71 +166,65 @@ export class KeyStore {
   }
 
   onRemoved(entry: EntryReader): void {
-    const key = this.#keyOf(entry);
-    if (key !== undefined) this.#keep(key, entry);
+    const key = entry.isDeletion ? keptNameOf(entry) : this.#keyOf(entry);
+    if (key !== undefined) this.#keep(key, entry, entry.isErased || (!entry.isDeletion && this.isDeleted(entry)));
   }
 
-  /** An entry that another node has kept, or that is older than all in its channel. Returns whether it became the key's value. */
+  /** An entry that another node has kept, or that is older than all in its channel. Returns whether the state has changed. */
   onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
-    const key = entry.tagged?.key;
-    if (key === undefined) return false;
+    const key = keptNameOf(entry)!;
+    if (entry.isDeletion) {
+      const count = this.#count;
+      this.onDeletion(entry.channel, idToDelete(entry)!, entry.stamp);
+      this.#keep(key, entry);
+      return this.#count < count;
+    }
     this.#wasUsed = true;
     const kept = this.of(entry.channel)?.kept.get(key);
-    if (kept !== undefined && kept.version > entry.version && entry.seq > 0) {
+    if (kept !== undefined && kept.version > entry.version && entry.seq > 0 && !isDeleted) {
       // the value is an earlier message of the same publisher, which has a higher version only because it was stored again
       const { seq, user, publisher } = this.read(kept);
-      const isValue = this.of(entry.channel)!.newestOf(key)!.version === kept.version;
+      const isValue = kept.keys.newestOf(key)!.version === kept.version;
       const value = this.disputes.get(subjectOf(entry))?.value;
       if (isValue && entry.isFrom(user, publisher) && entry.seq > (value?.seq ?? seq)) this.#dispute(entry, now, true);
     }
     return this.#keep(key, entry, isDeleted || entry.isErased);
   }
 
-  /** Erases the kept entries that a deletion applies to. If it clears the channel, that only begins: call `clearNext` until it ends. */
-  onDeletion(channel: string, id: string | null, stamp: number): void {
-    const keys = this.of(channel);
-    if (keys === undefined) return;
-    if (id !== null) for (const key of keys.keptWithId(id)) this.#eraseIfOlder(keys.kept.get(key)!, stamp);
-    else {
-      const before = Math.max(stamp, this.clearingBefore(channel));
-      this.#clearings.set(channel, { before, unchecked: keys.kept.values(), left: keys.kept.size });
+  /** A deletion that retention has removed applies to the entry. */
+  isDeleted(entry: EntryReader): boolean {
+    return entry.valueStamp < (this.of(entry.channel)?.newestOf(nameOfDeletion(entry.deletedAs))?.stamp ?? 0);
+  }
+
+  /** Erases the kept entries with this id from before this stamp. */
+  onDeletion(channel: string, id: string, stamp: number): void {
+    for (const kept of this.of(channel)?.keptWithId(id) ?? []) {
+      const entry = this.read(kept);
+      if (this.#isCurrent(kept) && !entry.isDeletion && entry.valueStamp < stamp) this.#keep(kept.key, entry, true);
+    }
+    this.#dropDisputedValues(channel, stamp, id);
+  }
+
+  /** Drops the keys from before this stamp, in a time that does not depend on their number. They need no tombstones. */
+  onClearing(channel: string, stamp: number): void {
+    this.#dropDisputedValues(channel, stamp);
+    const old = this.of(channel);
+    if (old === undefined) return;
+    const clearing = versionOf(stamp, '');
+    this.#dropChannel(old);
+    for (const newest of old.newerThan(clearing)) {
+      this.#recordIn(channel, old.slot, newest);
+      const kept = old.kept.get(newest.key);
+      if (kept !== undefined && kept.version > clearing) this.#keep(newest.key, this.read(kept));
     }
   }
 
-  /** While the channel is being cleared, kept values before this stamp are deleted, but may not be erased yet. Otherwise 0. */
-  clearingBefore(channel: string): number {
-    return this.#clearings.get(channel)?.before ?? 0;
-  }
-
-  /** Erases one more value of a channel that is being cleared. Returns false if there is none. */
-  clearNext(channel: string): boolean {
-    const clearing = this.#clearings.get(channel);
-    // entries that are kept meanwhile come last, so the count ends it
-    const kept = clearing !== undefined && clearing.left-- > 0 ? clearing.unchecked.next().value : undefined;
-    if (kept === undefined) this.#clearings.delete(channel);
-    else this.#eraseIfOlder(kept, clearing!.before);
-    return kept !== undefined;
-  }
-
-  /** The same for any channel. Returns false if none is being cleared. */
-  clearNextOfAny(): boolean {
-    for (const channel of this.#clearings.keys()) if (this.clearNext(channel)) return true;
-    return false;
-  }
-
-  /** Call it before a kept entry is shown or copied, and use the one that it returns. */
-  eraseIfCleared(kept: Kept): Kept {
-    if (this.#clearings.size === 0) return kept;
-    return this.#eraseIfOlder(kept, this.clearingBefore(this.read(kept).channel));
-  }
-
-  #eraseIfOlder(kept: Kept, stamp: number): Kept {
-    const entry = this.read(kept);
-    if (entry.isErased || entry.stamp >= stamp) return kept;
-    const [channel, key] = [entry.channel, entry.tagged!.key!];
-    this.#keep(key, entry, true);
-    this.#erased++;
-    return this.of(channel)!.kept.get(key)!;
+  /** A dispute must not publish a deleted value again. */
+  #dropDisputedValues(channel: string, stamp: number, id?: string): void {
+    for (const [subject, { value }] of this.disputes) {
+      if (value?.channel === channel && (id ?? value.id) === value.id && stampOf(value) < stamp)
+        this.disputes.delete(subject);
+    }
   }
 
   /** A duplicate does not count, unless it became the value before it was recognised. */
@@ -211,15 +243,27 @@ export class KeyStore {
   /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
     const { channel, version, stamp } = entry;
-    const keys = this.of(channel) ?? this.#addChannel(channel, entry.slot);
-    // the maps hold the first string for the key anyway
-    const newest = { key: keys.newestOf(key)?.key ?? key, version, stamp, length: entry.isNull ? 0 : entry.length };
-    return this.#change(keys, () => keys.record(newest, entry.tagged!.while === undefined ? undefined : entry.user));
+    const { tagged } = entry;
+    return this.#recordIn(channel, entry.slot, {
+      // the maps hold the first string for the key anyway
+      key: this.of(channel)?.newestOf(key)?.key ?? key,
+      version,
+      stamp,
+      length: entry.isNull || entry.isDeletion ? 0 : entry.length,
+      boundTo: tagged?.while === undefined ? undefined : entry.user,
+      isHidden: tagged?.hidden === true,
+    });
+  }
+
+  #recordIn(channel: string, slot: Slot, newest: Newest): boolean {
+    const keys = this.of(channel) ?? this.#addChannel(channel, slot);
+    return this.#change(keys, () => keys.record(newest));
   }
 
   #addChannel(channel: string, slot: Slot): Keys {
-    const keys = new Keys(channel, slot, this.limitOf(channel));
+    const keys = new Keys(channel, slot, this.limitsOf(channel));
     this.#channels.set(channel, keys);
+    if (keys.limits.keyAge !== undefined) this.#withAge.add(keys);
     if (!this.#slots.has(slot)) this.#slots.set(slot, { channels: new Set(), kept: new Set() });
     this.#slots.get(slot)!.channels.add(keys);
     return keys;
@@ -231,64 +275,97 @@ export class KeyStore {
     const old = this.of(channel)?.kept.get(key);
     if (old !== undefined && (old.version > version || (old.version === version && !this.#erases(old, isErased))))
       return false;
-    // memory of its own, because a small part of a shared buffer would hold all of that buffer
-    const bytes = Buffer.allocUnsafeSlow(entry.length);
-    viewOf(entry).copy(bytes);
-    markKept(bytes, 0);
+    const bytes = keptCopyOf(entry, isErased ? entry.lengthWithoutData : undefined);
     const copy = this.#reader.read(bytes, 0);
-    if (isErased) copy.erase();
     const isNew = this.#record(key, copy);
     const keys = this.of(channel)!;
-    this.#unkeep(keys, key);
-    const kept = { version, id: messageIdOf(copy), bytes, number: ++this.#lastNumber };
-    this.#change(keys, () => keys.keep(keys.newestOf(key)!.key, kept));
+    if (old !== undefined) this.#unkeep(old);
+    const id = copy.deletedAs;
+    const number = ++this.#lastNumber;
+    const kept = {
+      keys,
+      key: keys.newestOf(key)!.key,
+      version,
+      id,
+      bytes,
+      number,
+      censusName: censusName(channel, key),
+    };
+    this.#change(keys, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);
+    if (copy.isNull || copy.isDeletion) this.#addTombstone(kept);
     return isNew;
   }
 
   #erases(old: Kept, isErased: boolean): boolean {
-    return isErased && !this.read(old).isErased;
+    return isErased && !this.#otherReader.read(old.bytes, 0).isErased;
   }
 
-  /** Valid until the next call. */
-  read({ bytes }: Kept): EntryReader {
-    return this.#reader.read(bytes, 0);
+  #addTombstone(kept: Kept): void {
+    this.#tombstones.add(kept);
+    this.#tombstoneBytes += bytesOfKept(kept);
+    while (this.#tombstoneBytes > this.#options.historyBytesPerNode * TOMBSTONES_SHARE)
+      this.forget(this.oldestTombstone!);
   }
 
-  toEntry(kept: Kept): Entry {
-    const entry = this.read(this.eraseIfCleared(kept));
-    return entry.toEntry(entry.log, entry.channel, '');
+  // forgetting
+
+  get oldestTombstone(): Kept | undefined {
+    return this.#tombstones.values().next().value;
   }
 
-  /** Forgets the key with its kept entry. */
-  forget(keys: Keys, newest: Newest): void {
-    this.#unkeep(keys, newest.key);
-    this.#change(keys, () => keys.forget(newest));
-    if (keys.isEmpty) this.#removeChannel(keys);
+  /** Forgets the kept entry, and its key too unless that has a newer entry. */
+  forget(kept: Kept): void {
+    if (!this.#isCurrent(kept)) return this.#release(kept);
+    const { keys, key, version } = kept;
+    this.#unkeep(kept);
+    const newest = keys.newestOf(key)!;
+    if (newest.version === version) this.#change(keys, () => keys.forget(newest));
+    if (keys.isEmpty) this.#dropChannel(keys);
+    this.#ports.onPurged(keys.channel);
+  }
+
+  /** Forgets the slot's kept entries that are gone. Returns the channels that had any. */
+  forgetWhere(slot: Slot, isGone: (value: EntryReader) => boolean): ReadonlySet<string> {
+    const gone = [...this.keptIn(slot)].filter((kept) => isGone(this.read(kept)));
+    for (const kept of gone) this.forget(kept);
+    return new Set(gone.map(({ keys }) => keys.channel));
   }
 
   /** Forgets all keys of the slot, in a time that depends only on its number of channels. */
   forgetSlot(slot: Slot): void {
-    for (const keys of this.#slots.get(slot)?.channels ?? []) this.#removeChannel(keys);
+    for (const keys of this.#slots.get(slot)?.channels ?? []) this.#dropChannel(keys);
   }
 
-  #removeChannel(keys: Keys): void {
+  #dropChannel(keys: Keys): void {
     this.#bytes -= keys.bytes;
     this.#reservedBytes -= keys.reservedBytes;
     this.#count -= keys.count;
     this.#channels.delete(keys.channel);
     this.#withBound.delete(keys);
-    this.#clearings.delete(keys.channel);
+    this.#withAge.delete(keys);
+    this.#nearlyFull.delete(keys);
     const { channels } = this.#slots.get(keys.slot)!;
     channels.delete(keys);
     if (channels.size === 0) this.#slots.delete(keys.slot);
+    if (keys.kept.size > 0) this.#ports.slices.start(this.#releaseAll(keys));
   }
 
-  #unkeep(keys: Keys, key: string): void {
-    const kept = keys.kept.get(key);
-    if (kept === undefined) return;
-    this.#change(keys, () => keys.unkeep(key));
-    this.#slots.get(keys.slot)!.kept.delete(kept);
+  *#releaseAll(keys: Keys): Work {
+    for (const kept of keys.kept.values()) {
+      this.#release(kept);
+      yield RELEASE_COST;
+    }
+  }
+
+  #unkeep(kept: Kept): void {
+    this.#change(kept.keys, () => kept.keys.unkeep(kept));
+    this.#release(kept);
+  }
+
+  #release(kept: Kept): void {
+    this.#slots.get(kept.keys.slot)?.kept.delete(kept);
+    if (this.#tombstones.delete(kept)) this.#tombstoneBytes -= bytesOfKept(kept);
   }
 
   /** Runs the change, and updates the totals over all channels. */
@@ -300,12 +377,10 @@ export class KeyStore {
     this.#count += keys.count - count;
     if (keys.bound.size > 0) this.#withBound.add(keys);
     else this.#withBound.delete(keys);
+    const limit = keys.limits.keys;
+    if (limit >= WARNED_KEYS_MIN && keys.count >= limit * NEARLY_FULL_SHARE) this.#nearlyFull.add(keys);
+    else this.#nearlyFull.delete(keys);
     return result;
-  }
-
-  /** The kept entries of the slot, by rising number. */
-  keptIn(slot: Slot): Iterable<Kept> {
-    return this.#slots.get(slot)?.kept ?? [];
   }
 }
 

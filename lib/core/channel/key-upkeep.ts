@@ -1,31 +1,40 @@
 /**
- * Periodic work on keys. The owner removes those whose user has gone, and publishes a value again if readers may disagree on
- * it. Every node forgets old removals, and gives up the slots that others hold now.
+ * Periodic work on keys. The owner makes bound keys follow their users, removes keys that have expired, and publishes a value again
+ * if readers may disagree on it. Every node forgets old removals, and warns before keys are refused.
  */
 
-import type { NewMessage } from '../../wire/entry.js';
+import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { stampOfVersion, versionAfter } from '../../wire/entry-head.js';
 import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
-import { FormerSlots } from './former-slots.js';
 import type { Dispute } from './key-store.js';
-import type { Keys } from './keys.js';
+import type { Keys, Newest } from './keys.js';
+import type { Lease } from './lease.js';
 import type { Owner } from './owner.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
 
 /** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
 const BOUND_GRACE_MS = 1_000;
+/** A user who is missing after the cluster has been whole for this long was not kept away by a fault. */
+const USERS_RETURN_MS = 30_000;
+/** A hidden value is removed after this time even if the cluster is not whole. */
+const HIDDEN_MS_MAX = 3_600_000;
 /** A dispute is settled when the entries that came with its cause have surely arrived too. */
 const DISPUTE_WAIT_MS = 1_000;
-const FORGET_INTERVAL_MS = 10_000;
-/** A channel remembers at least this many removals for their full time. */
-const REMOVALS_MIN = 1_000;
+/** Keys with an age are checked at least this often, because an older value may arrive from another node. */
+const EXPIRY_CHECK_MS = 60_000;
+const WARNING_INTERVAL_MS = 10 * 60_000;
 /** Costs (../slices.ts). */
 const CHECK_COST = 1;
 const PUBLISH_COST = 20;
 
-export interface UpkeepPorts extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'hasGone'> {
+type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
+
+export interface UpkeepPorts
+  extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
+  readonly lease: Pick<Lease, 'lapsedAt'>;
   isReadable(channel: string): boolean;
 }
 
@@ -35,26 +44,23 @@ export class KeyUpkeep {
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
   readonly #run: (budget: number) => void;
-  readonly #formerSlots: FormerSlots;
-  #forgetAt = 0;
+  readonly #nextExpiryAt = new WeakMap<Keys, number>();
+  #warnAt = 0;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
     this.#store = store;
     this.#copies = copies;
     this.#owner = owner;
     this.#ports = ports;
-    this.#formerSlots = new FormerSlots(store, copies, ports.slices);
     this.#run = ports.slices.job(() => this.#work());
   }
 
   /** Call it about once a second. */
-  tick(): void {
-    if (this.#store.keys.wasUsed) this.#run(0);
-  }
-
-  /** Call it before a table changes or a peer connects, because a slot that is half given up must not be needed again. */
-  beforeChange(): void {
-    this.#formerSlots.finish();
+  tick(now: number): void {
+    const { wasUsed, oldestTombstone } = this.#store.keys;
+    if (!wasUsed && oldestTombstone === undefined) return;
+    this.#run(0);
+    this.#warnIfNearlyFull(now);
   }
 
   get #now(): number {
@@ -69,58 +75,133 @@ export class KeyUpkeep {
       else if (this.#now > dispute.since + this.#store.options.extraCopyMs) keys.disputes.delete(name);
       yield PUBLISH_COST;
     }
-    for (const ofChannel of keys.withBound) yield* this.#removeUnbound(ofChannel);
-    if (this.#now < this.#forgetAt || !this.#ports.isTimeKnown()) return;
-    this.#forgetAt = this.#now + FORGET_INTERVAL_MS;
-    for (const ofChannel of keys.all) yield* this.#forgetRemovals(ofChannel);
-    for (const slot of keys.slots) yield* this.#formerSlots.check(slot);
+    for (const ofChannel of keys.withBound) {
+      for (const value of [...ofChannel.bound]) {
+        if (!this.#ports.isReadable(ofChannel.channel)) break;
+        yield this.#isNewest(ofChannel, value) && this.#followUser(ofChannel, value) ? PUBLISH_COST : CHECK_COST;
+      }
+    }
+    if (!this.#ports.isTimeKnown()) return;
+    for (const ofChannel of keys.withAge) yield* this.#removeExpired(ofChannel);
+    yield* this.#forgetTombstones();
+  }
+
+  #isNewest({ channel }: Keys, value: Newest): boolean {
+    return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
   /** A new entry has a higher version than any that readers have, so all of them end up with this value. */
   #settle(name: string, { channel, key, replaces, user, value }: Dispute): void {
     const store = this.#store;
+    // it is settled when the value is shown again, or removed
+    if (key !== undefined && store.keys.of(channel)?.newestOf(key)?.isHidden) return;
     store.keys.disputes.delete(name);
     const held = store.channel(channel);
     const right =
       key === undefined
         ? held && newestEdit(store, held, user, replaces!)
         : (value ?? store.valuesOf(channel, new Set([key]))[0]);
-    if (right !== undefined) this.#publish({ ...right, ifAbsent: false, kind: undefined });
+    if (right === undefined) return;
+    const repeats = key === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
+    this.#publish({ ...right, ifAbsent: false, kind: undefined, version: undefined, repeats });
   }
 
-  *#removeUnbound(keys: Keys): Generator<number, void> {
-    const { channel } = keys;
-    for (const [key, user] of keys.bound) {
-      if (!this.#ports.isReadable(channel)) return;
-      const graceEndsAt = this.#now - this.#ageOf(keys.newestOf(key)!) + BOUND_GRACE_MS;
-      const isDue = this.#ports.hasGone(channel, user, graceEndsAt, this.#now);
-      if (isDue) this.#publish({ channel, user, key, data: 'null' });
-      yield isDue ? PUBLISH_COST : CHECK_COST;
-    }
+  /**
+   * A user who has left takes the key along. One who is only missing may be behind a stall or a split, so the value is hidden, and
+   * shown again when the user is back. Returns whether it has published something.
+   */
+  #followUser(keys: Keys, value: Newest): boolean {
+    const { isHidden, boundTo, stamp } = value;
+    const graceEndsAt = this.#now - this.#ageOf(stamp) + BOUND_GRACE_MS;
+    const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
+    if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
+    const isWhole =
+      this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && this.#now - this.#ports.lease.lapsedAt >= USERS_RETURN_MS;
+    const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
+    if (presence === 'present') this.#repeat(keys, value, { hidden: false });
+    else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);
+    else if (isHidden) return false;
+    else this.#repeat(keys, value, { hidden: true });
+    return true;
+  }
+
+  #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }): void {
+    const entry = this.#store.entryOfValue(keys, value);
+    const { channel, user, data, tagged } = entry;
+    const repeats = tagged!.repeats ?? messageIdOf(entry);
+    const version = this.#versionAfter(value);
+    this.#publish({ channel, user, data, key: value.key, while: tagged!.while, version, repeats, hidden });
+  }
+
+  #remove({ channel }: Keys, value: Newest): void {
+    const { key, boundTo: user = '' } = value;
+    this.#publish({ channel, user, key, data: 'null', version: this.#versionAfter(value) });
+  }
+
+  #versionAfter({ version }: Newest): string {
+    return versionAfter(version, this.#ports.timeAt(this.#now));
   }
 
   /** If it fails, the next owner or the next round does it. */
-  #publish(message: Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>): void {
-    const entry = newEntry({ ...message, explicitId: this.#ports.random.name(8), publisher: '', seq: 0 });
+  #publish(message: OwnMessage): void {
+    const stored = newEntry({ ...message, explicitId: this.#ports.random.name(8), publisher: '', seq: 0 });
+    // only the bytes have a hidden value
+    const entry = message.hidden ? { ...stored, data: 'null' } : stored;
     this.#owner.append({ entry, firstTriedAt: this.#now, done: () => undefined }, this.#now);
   }
 
-  #ageOf({ stamp }: { readonly stamp: number }): number {
+  #ageOf(stamp: number): number {
     return this.#ports.timeAt(this.#now) - stamp / STAMPS_PER_MS;
   }
 
-  /** Surplus removals are forgotten early, once all nodes have them and former holders have given up their values. */
-  *#forgetRemovals(keys: Keys): Generator<number, void> {
-    const { removedKeyTtlMs, formerHolderMs } = this.#store.options;
+  *#removeExpired(keys: Keys): Generator<number, void> {
     yield CHECK_COST;
-    for (const removal of keys.removed) {
-      const isEarly =
-        keys.removed.size > Math.max(keys.limit, REMOVALS_MIN) &&
-        this.#copies.isStableFor(2 * formerHolderMs, this.#now);
-      if (this.#ageOf(removal) < (isEarly ? 2 * formerHolderMs : removedKeyTtlMs)) return;
-      if (keys.kept.get(removal.key)?.version !== removal.version) return;
-      this.#store.keys.forget(keys, removal);
+    if (this.#now < (this.#nextExpiryAt.get(keys) ?? 0)) return;
+    const ageMs = keys.limits.keyAge!;
+    let waitMs = Math.min(ageMs, EXPIRY_CHECK_MS);
+    for (const value of keys.newerThan('')) {
+      if (!this.#ports.isReadable(keys.channel)) return;
+      const leftMs = ageMs - this.#ageOf(stampOfVersion(value.version));
+      if (value.length > 0) waitMs = Math.min(waitMs, leftMs);
+      if (value.length > 0 && leftMs > 0) break;
+      const isDue = value.length > 0 && this.#isNewest(keys, value);
+      if (isDue) this.#remove(keys, value);
+      yield isDue ? PUBLISH_COST : CHECK_COST;
+    }
+    this.#nextExpiryAt.set(keys, this.#now + waitMs);
+  }
+
+  /**
+   * A copy that has missed a removal learns of it from the census (census.ts). A tombstone only has to outrank values that this
+   * node has never seen, and there are none once the cluster has been whole for a while.
+   */
+  *#forgetTombstones(): Generator<number, void> {
+    const { keys, options } = this.#store;
+    const shortMs = 2 * options.formerHolderMs;
+    const isWhole = this.#copies.isWholeFor(shortMs, this.#now);
+    const keptMs = Math.min(options.removedKeyTtlMs, isWhole ? shortMs : Number.POSITIVE_INFINITY);
+    for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
+      if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;
+      keys.forget(oldest);
       yield CHECK_COST;
     }
+  }
+
+  #warnIfNearlyFull(now: number): void {
+    if (now < this.#warnAt) return;
+    const { keys } = this.#store;
+    const [fullest] = keys.nearlyFull;
+    const remedy = 'remove keys, let them expire with keyAge in --channels, or raise';
+    const percent = Math.round((100 * keys.reservedBytes) / keys.reservedBytesMax);
+    if (keys.isNearlyFull)
+      this.#ports.warn?.(
+        `keys take ${percent} % of their memory, which is half of --history-memory, and at 100 % new ones are refused with keys-full; ${remedy} it`,
+      );
+    else if (fullest !== undefined)
+      this.#ports.warn?.(
+        `the channel ${JSON.stringify(fullest.channel)} has ${fullest.count} of its ${fullest.limits.keys} keys, and beyond that new ones are refused with keys-full; ${remedy} --keys`,
+      );
+    else return;
+    this.#warnAt = now + WARNING_INTERVAL_MS;
   }
 }

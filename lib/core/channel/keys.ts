@@ -2,8 +2,11 @@
  * The keys of one channel. A keyed message is an entry like any other, and the one with the highest version is the key's value, so
  * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
  */
+import { idToDelete } from '../../wire/entry.js';
+import type { EntryReader } from '../../wire/entry-bytes.js';
 import type { Slot } from '../../wire/ids.js';
 import { SortedList } from '../memory/sorted-list.js';
+import type { KeyLimits } from './options.js';
 
 /** Heap bytes of a key without its name, and of a channel that has keys, with their places in the maps. */
 const KEY_BYTES = 500;
@@ -21,52 +24,90 @@ export interface Newest {
   readonly stamp: number;
   /** The length of the entry; 0 if it removes the key. */
   readonly length: number;
+  /** The user, if the value lasts only while that user is there. */
+  readonly boundTo: string | undefined;
+  /** Readers take the key for removed, because its user is missing. */
+  readonly isHidden: boolean;
 }
 
 /** The newest of a key's entries that retention has removed from the channel. */
 export interface Kept {
+  readonly keys: Keys;
+  readonly key: string;
   readonly version: string;
+  /** The id by which the value is deleted. */
   readonly id: string;
   readonly bytes: Buffer;
   /** Counts the entries that this node has kept, so that a peer is sent only those after the last one that it got. */
   readonly number: number;
+  readonly censusName: number;
 }
 
-const NO_REMOVALS: ReadonlySet<Newest> = new Set();
-const NONE_BOUND: ReadonlyMap<string, string> = new Map();
+const NONE_BOUND: ReadonlySet<Newest> = new Set();
 
-/** Memory that a new key takes besides its entry. `keys`: of its channel. */
-export function bytesOfNewKey(key: string, keys: Keys | undefined): number {
-  return KEY_BYTES + key.length + (keys?.isEmpty === false ? 0 : CHANNEL_BYTES);
+/**
+ * The name under which an entry is kept when retention removes it: its key. The deletion of a message is kept too, like a removed
+ * key, because the message may be a value that only other nodes have. Undefined for all other entries.
+ */
+export function keptNameOf(entry: EntryReader): string | undefined {
+  const id = entry.isDeletion ? idToDelete(entry) : undefined;
+  return typeof id === 'string' ? nameOfDeletion(id) : entry.tagged?.key;
+}
+
+export function nameOfDeletion(id: string): string {
+  // no key has a line break
+  return `\n${id}`;
+}
+
+export function isKeptDeletion({ key }: Newest): boolean {
+  return key.startsWith(nameOfDeletion(''));
+}
+
+/** Readers see a value for the key. */
+export function isShown(newest: Newest | undefined): boolean {
+  return newest !== undefined && newest.length > 0 && !newest.isHidden;
+}
+
+/** The most memory that a kept entry takes: that is if its channel has no other key. */
+export function bytesOfKept({ key, bytes }: Kept): number {
+  return CHANNEL_BYTES + KEY_BYTES + key.length + bytes.length;
+}
+
+/** By how much `reservedBytes` grows if the key gets a value of this length. `keys`: of its channel. */
+export function growthOf(keys: Keys | undefined, key: string, length: number): number {
+  const ofChannel = (keys?.reservedBytes ?? 0) > 0 ? 0 : CHANNEL_BYTES;
+  return ofChannel + bytesOfValue({ key, length }) - bytesOfValue(keys?.newestOf(key));
+}
+
+function bytesOfValue(newest: Pick<Newest, 'key' | 'length'> | undefined): number {
+  return newest === undefined || newest.length === 0 ? 0 : KEY_BYTES + newest.key.length + newest.length;
 }
 
 export class Keys {
   readonly channel: string;
   readonly slot: Slot;
-  /** How many keys may have a value. */
-  readonly limit: number;
+  readonly limits: KeyLimits;
   readonly #kept = new Map<string, Kept>();
   /** The keys of kept entries, by their id. Different users may use the same id. Null until the channel has many. */
   #keptById: Map<string, string | Set<string>> | null = null;
   readonly #newest = new Map<string, Newest>();
   /** Null until the channel has many keys. */
   #sorted: SortedList<Newest> | null = null;
-  /** Null until they are needed, because there may be very many channels with one key. */
-  #removed: Set<Newest> | null = null;
-  #bound: Map<string, string> | null = null;
-  #heapBytes = 0;
-  #keptBytes = 0;
+  /** Null until it is needed, because there may be very many channels with one key. */
+  #bound: Set<Newest> | null = null;
+  #count = 0;
+  #bytes = 0;
   #valueBytes = 0;
 
-  constructor(channel: string, slot: Slot, limit: number) {
+  constructor(channel: string, slot: Slot, limits: KeyLimits) {
     this.channel = channel;
     this.slot = slot;
-    this.limit = limit;
+    this.limits = limits;
   }
 
   /** Number of keys that have a value. */
   get count(): number {
-    return this.#newest.size - this.removed.size;
+    return this.#count;
   }
 
   get isEmpty(): boolean {
@@ -75,21 +116,16 @@ export class Keys {
 
   /** Memory that the keys take besides the entries in the channel. */
   get bytes(): number {
-    return this.#heapBytes + this.#keptBytes;
+    return this.isEmpty ? 0 : CHANNEL_BYTES + this.#bytes;
   }
 
-  /** The same once all their values are kept. */
+  /** Memory that the values take once all of them are kept. Removed keys do not count, because they can be forgotten. */
   get reservedBytes(): number {
-    return this.#heapBytes + this.#valueBytes;
+    return this.#valueBytes === 0 ? 0 : CHANNEL_BYTES + this.#valueBytes;
   }
 
-  /** Keys without a value, in the order in which they lost it. */
-  get removed(): ReadonlySet<Newest> {
-    return this.#removed ?? NO_REMOVALS;
-  }
-
-  /** For each value that lasts only while its user is there: that user. */
-  get bound(): ReadonlyMap<string, string> {
+  /** The values that last only while their user is there. */
+  get bound(): ReadonlySet<Newest> {
     return this.#bound ?? NONE_BOUND;
   }
 
@@ -97,69 +133,68 @@ export class Keys {
     return this.#kept;
   }
 
-  /** The key must have no kept entry. */
-  keep(key: string, kept: Kept): void {
-    this.#kept.set(key, kept);
-    this.#keptBytes += kept.bytes.length;
-    if (this.#keptById !== null) this.#index(key, kept);
-    else if (this.#kept.size > UNINDEXED_MAX) for (const [other, ofOther] of this.#kept) this.#index(other, ofOther);
+  /** Its key must have no kept entry. */
+  keep(kept: Kept): void {
+    this.#kept.set(kept.key, kept);
+    this.#bytes += kept.bytes.length;
+    if (this.#keptById !== null) this.#index(kept);
+    else if (this.#kept.size > UNINDEXED_MAX) for (const other of this.#kept.values()) this.#index(other);
   }
 
-  #index(key: string, { id }: Kept): void {
+  #index({ id, key }: Kept): void {
     this.#keptById ??= new Map();
     const known = this.#keptById.get(id);
     this.#keptById.set(id, known === undefined ? key : (typeof known === 'string' ? new Set([known]) : known).add(key));
   }
 
-  unkeep(key: string): void {
-    const { id, bytes } = this.#kept.get(key)!;
+  unkeep({ key, id, bytes }: Kept): void {
     this.#kept.delete(key);
-    this.#keptBytes -= bytes.length;
+    this.#bytes -= bytes.length;
     const known = this.#keptById?.get(id);
     if (typeof known === 'object' && known.size > 1) known.delete(key);
     else this.#keptById?.delete(id);
   }
 
-  /** The keys whose kept entry has this id. */
-  keptWithId(id: string): readonly string[] {
-    if (this.#keptById === null) return [...this.#kept].filter(([, kept]) => kept.id === id).map(([key]) => key);
+  /** The kept entries that have this id. */
+  keptWithId(id: string): readonly Kept[] {
+    if (this.#keptById === null) return [...this.#kept.values()].filter((kept) => kept.id === id);
     const known = this.#keptById.get(id) ?? [];
-    return typeof known === 'string' ? [known] : [...known];
+    return (typeof known === 'string' ? [known] : [...known]).map((key) => this.#kept.get(key)!);
   }
 
   newestOf(key: string): Newest | undefined {
     return this.#newest.get(key);
   }
 
-  /** Returns false if the key has a newer entry. `boundTo`: see `bound`. */
-  record(entry: Newest, boundTo: string | undefined): boolean {
+  /** Returns false if the key has a newer entry. */
+  record(entry: Newest): boolean {
     const { key, version, length } = entry;
     const old = this.#newest.get(key);
     if (old !== undefined) {
       // the same entry comes again without its data if it was deleted
       if (old.version > version || (old.version === version && (length > 0 || old.length === 0))) return false;
       this.#release(old);
-    } else this.#heapBytes += bytesOfNewKey(key, this);
+    } else this.#bytes += KEY_BYTES + key.length;
     this.#newest.set(key, entry);
     if (this.#sorted !== null) this.#sorted.add(entry);
     else if (this.#newest.size > UNSORTED_MAX) this.#sorted = new SortedList(byVersion, this.#newest.values());
-    this.#valueBytes += length;
-    if (length === 0) this.#removed = (this.#removed ?? new Set<Newest>()).add(entry);
-    else if (boundTo !== undefined) this.#bound = (this.#bound ?? new Map<string, string>()).set(key, boundTo);
+    this.#valueBytes += bytesOfValue(entry);
+    if (isShown(entry)) this.#count++;
+    if (length > 0 && entry.boundTo !== undefined) this.#bound = (this.#bound ?? new Set<Newest>()).add(entry);
     return true;
   }
 
   forget(entry: Newest): void {
     this.#newest.delete(entry.key);
-    this.#heapBytes -= bytesOfNewKey(entry.key, this);
+    this.#bytes -= KEY_BYTES + entry.key.length;
     this.#release(entry);
   }
 
   #release(entry: Newest): void {
     this.#sorted?.delete(entry);
-    this.#removed?.delete(entry);
-    if (this.#bound?.delete(entry.key) && this.#bound.size === 0) this.#bound = null;
-    this.#valueBytes -= entry.length;
+    if (this.#bound?.delete(entry) && this.#bound.size === 0) this.#bound = null;
+    this.#valueBytes -= bytesOfValue(entry);
+    if (isShown(entry)) this.#count--;
   }
 
   /** The newest entries of the keys that have a higher version than `after`, by rising version. */

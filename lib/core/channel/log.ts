@@ -21,6 +21,7 @@ export interface ParentSlot {
 
 /** What a log knows of a node that holds a copy of it (peer.ts). */
 export interface Replica {
+  readonly id: NodeId;
   readonly generation: Generation;
   /** Rises with each new generation too. */
   readonly resetCount: number;
@@ -44,6 +45,7 @@ export class SlotLog {
   #lastStamp = 0;
   #emptySince = 0;
   #forgottenUpTo = 0;
+  #purgedUpTo = 0;
   /** The addresses, in this node's memory, of the entries from `#recentFrom` to `#end`. */
   #recent: number[] = [];
   #recentFrom = 1;
@@ -93,6 +95,11 @@ export class SlotLog {
   /** Entries up to here may belong to channels that this node has forgotten. */
   get forgottenUpTo(): number {
     return this.#forgottenUpTo;
+  }
+
+  /** This node may have forgotten what the entries up to here deleted, so a copy that lacks one needs a census (census.ts). */
+  get purgedUpTo(): number {
+    return this.#purgedUpTo;
   }
 
   get held(): HeldLog {
@@ -149,6 +156,11 @@ export class SlotLog {
 
   raiseForgottenUpTo(s: number): void {
     if (s > this.#forgottenUpTo) this.#forgottenUpTo = s;
+    this.raisePurgedUpTo(s);
+  }
+
+  raisePurgedUpTo(s: number): void {
+    if (s > this.#purgedUpTo) this.#purgedUpTo = s;
   }
 
   // replication
@@ -159,6 +171,11 @@ export class SlotLog {
     // a push would reserve room for 17 (../memory/appended.ts)
     this.#progress = this.#progress.concat(progress);
     return progress;
+  }
+
+  /** The nodes whose progress is recorded. */
+  get replicas(): Replica[] {
+    return this.#progress.map(({ peer }) => peer);
   }
 
   removePeers(gone: ReadonlySet<Replica>): void {
@@ -204,6 +221,7 @@ export class ReplicaProgress {
   #isMatchKnown: boolean;
   #knowsWriter = false;
   #keptUpTo = 0;
+  #censusUpTo = 0;
 
   constructor(log: SlotLog, peer: Replica) {
     this.log = log;
@@ -243,6 +261,16 @@ export class ReplicaProgress {
     return this.#keptUpTo;
   }
 
+  /** The peer may lack an entry that this node has forgotten, and has had no census since. */
+  get needsCensus(): boolean {
+    return this.log.purgedUpTo >= this.next && this.log.purgedUpTo > this.#censusUpTo;
+  }
+
+  onCensusSent(): void {
+    this.#refresh();
+    this.#censusUpTo = this.log.purgedUpTo;
+  }
+
   onKeptSent(number: number): void {
     this.#keptUpTo = number;
   }
@@ -265,6 +293,7 @@ export class ReplicaProgress {
     this.#isMatchKnown = true;
     this.#knowsWriter = false;
     this.#keptUpTo = 0;
+    this.#censusUpTo = 0;
     this.#match = s;
     this.#next = s + 1;
   }
@@ -282,5 +311,6 @@ export class ReplicaProgress {
     this.#next = this.#match + 1;
     this.#knowsWriter = false;
     this.#keptUpTo = 0;
+    this.#censusUpTo = 0;
   }
 }

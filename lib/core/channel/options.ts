@@ -19,6 +19,14 @@ export interface ChannelRule {
   readonly hasPresence: boolean;
 }
 
+export interface KeyLimits {
+  readonly pattern: string;
+  /** How many keys may have a value. */
+  readonly keys: number;
+  /** A key is removed this many ms after it was last set. By default it stays. */
+  readonly keyAge?: number;
+}
+
 export interface ChannelsOptions {
   /** Number of slots in the table. */
   readonly slots: number;
@@ -31,11 +39,11 @@ export interface ChannelsOptions {
   readonly history: HistoryLimits;
   /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
   readonly rules: readonly ChannelRule[];
-  /** How many keys a channel may have, by the first pattern that matches. Only owners apply it, so nodes may differ in it. */
-  readonly keyLimits: readonly { readonly pattern: string; readonly keys: number }[];
-  /** A removed key is remembered this long, so that a node that was away does not bring its value back. */
+  /** The first whose pattern matches a channel applies to it. Only owners apply it, so nodes may differ in it. */
+  readonly keyLimits: readonly KeyLimits[];
+  /** While a node that has failed may return, a removed key is remembered for up to this long. */
   readonly removedKeyTtlMs: number;
-  /** A node gives up the keys of a slot that it has not been a holder of for this long, because it hears of no removals. */
+  /** A node gives up a slot that it has not been a holder of for this long, because it hears of no deletions. */
   readonly formerHolderMs: number;
   /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
   readonly historyBytesPerNode: number;
@@ -47,6 +55,8 @@ export interface ChannelsOptions {
    */
   readonly journalGrowth: number;
   readonly journalBytesMin: number;
+  /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
+  readonly leaseMs: number;
   /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
   readonly takeoverDelayMs: number;
   /** A new owner serves the slot after this long even if some nodes did not answer. takeover.ts explains why that is safe. */
@@ -89,6 +99,7 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   fillBytesPerSecond: 16 * 1024 * 1024,
   journalGrowth: 3,
   journalBytesMin: 64 * 1024 * 1024,
+  leaseMs: 2_250,
   takeoverDelayMs: 50,
   takeoverTimeoutMs: 800,
   deferMs: 20,

@@ -22,7 +22,8 @@ import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
-import { refusalOfDeletion, refusalOfEdit, refusalOfKey } from './key-rules.js';
+import { KEY_EXISTS, refusalOfDeletion, refusalOfEdit, refusalOfKey } from './key-rules.js';
+import type { Lease } from './lease.js';
 import type { SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
@@ -34,9 +35,15 @@ const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
 const UNKNOWN_PUBLISHER = refusal('publisher-unknown');
+const MAY_BE_FREED = refusal(
+  'copies',
+  'this id was used before, and nodes that are down may know that the channel was cleared since; try later, or use another id',
+);
+const NONE_BOUND: readonly Entry[] = [];
 
 interface OwnerPorts {
   readonly random: Random;
+  readonly lease: Pick<Lease, 'isValid'>;
   /** This node has just taken over the slot, and other nodes are still sending what it lacks. */
   awaitsEntries(slot: Slot): boolean;
   /** A publish waits for the slot. */
@@ -52,6 +59,10 @@ export class Owner {
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
+  /** No entry that an earlier owner has appended has a higher stamp, even if its clock is ahead. */
+  #earlierOwnersStamp = 0;
+  /** The bound keys that were set since the last `takeBound`. */
+  #bound: Entry[] = [];
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, ports: OwnerPorts) {
     this.#store = store;
@@ -66,7 +77,8 @@ export class Owner {
     // without a table this node owns no slot, so any number will do
     const slot = channel?.slot.number ?? this.#copies.table?.slotOf(request.entry.channel) ?? 0;
     const role = this.#copies.role(slot);
-    if (role === ROLE.serving && !this.#isPaused) this.#accept(request, channel, slot, now);
+    if (role === ROLE.serving && !this.#isPaused && this.#ports.lease.isValid(now))
+      this.#accept(request, channel, slot, now);
     else if (role === ROLE.none) request.done(SLOT_MOVED);
     else this.#enqueue(request, slot, now);
   }
@@ -99,7 +111,16 @@ export class Owner {
     return this.#isPaused;
   }
 
-  /** For a process that was suspended: all publishes wait until `resume`. */
+  /** This node has got slots. `time`: the latest that any node's clock shows now. */
+  onGained(time: number): void {
+    this.#earlierOwnersStamp = Math.floor(time) * STAMPS_PER_MS;
+  }
+
+  takeBound(): readonly Entry[] {
+    return this.#bound.length === 0 ? NONE_BOUND : this.#bound.splice(0);
+  }
+
+  /** For a node that may have been replaced for a while: all publishes wait until `resume`. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -116,10 +137,14 @@ export class Owner {
     const producer = seq > 0 ? channel?.producers.find(user, publisher, now) : undefined;
     const known = channel === undefined ? null : this.#store.deduplicator.findPublished(channel, request, producer);
     if (known === 'deleted') return request.done(MESSAGE_DELETED);
-    if (known !== null && !this.#mayBeFreed(request.entry, channel!, known))
-      return this.#answerDuplicate(request, channel!, known, now);
+    if (known !== null) {
+      const verdict = this.#judgeRepeat(request, channel!, known);
+      if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
+      if (verdict !== 'store') return request.done(verdict);
+    }
     // before the order, because each refusal leaves a hole in the publisher's numbers
-    if (channel?.hasEnded && kind !== 'deletion') return request.done(CHANNEL_ENDED);
+    if (channel?.hasEnded && kind !== 'deletion' && request.entry.version === undefined)
+      return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
@@ -134,27 +159,49 @@ export class Owner {
     );
   }
 
-  /**
-   * Whether a node that is away may hold a clearing that has freed the id of this plain message. It is then stored again, and
-   * history hides it unless such a clearing comes.
-   */
-  #mayBeFreed({ seq, kind, key, replaces }: Entry, channel: Channel, known: number | 'removed'): boolean {
-    if (known === 'removed' || seq > 0 || (kind ?? key ?? replaces) !== undefined || channel.hasEnded) return false;
+  /** Decides on a message whose number or id the channel has, or had. */
+  #judgeRepeat(
+    { entry, firstTriedAt }: EntryRequest,
+    channel: Channel,
+    known: number | 'removed',
+  ): 'duplicate' | 'store' | AppendResult {
+    const { seq, kind, key, replaces, ifAbsent } = entry;
+    const goesById = seq === 0 && kind !== 'deletion';
+    // the entries that are on their way may clear the channel, or give the key to another publisher
+    if ((goesById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
+    if (goesById && this.#mayBeFreed(channel, known, firstTriedAt)) {
+      // history hides a plain message that is stored again, until such a clearing comes
+      const isPlain = (kind ?? key ?? replaces) === undefined && known !== 'removed' && !channel.hasEnded;
+      return isPlain ? 'store' : MAY_BE_FREED;
+    }
+    return known !== 'removed' && this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
+  }
+
+  /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
+  #mayBeFreed(channel: Channel, known: number | 'removed', firstTriedAt: number): boolean {
+    if (!this.#copies.mayLackEntries) return false;
     const { entries } = this.#store;
-    return !entries.partAt(channel, known).log.isOwn && !entries.at(known).isErased && this.#copies.mayLackEntries;
+    if (known === 'removed') return channel.parts.some(({ log }) => !log.isOwn);
+    const { stamp, isErased } = entries.at(known);
+    return !entries.partAt(channel, known).log.isOwn && !isErased && stamp < this.#store.stampAt(firstTriedAt);
   }
 
   /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
   #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
     const { key, replaces, kind } = entry;
     if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
-    if (key === undefined && replaces === undefined) return null;
+    // a value that this node hides, shows again or removes is no concern of the limits
+    if ((key === undefined && replaces === undefined) || entry.version !== undefined) return null;
     if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
   }
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
     const slot = this.#store.slot(channel.slot.number);
+    const { key, kind, while: lasts } = request.entry;
+    // it must outrank an entry that the earlier owner could not commit, and that may still turn up
+    if (key !== undefined || kind === 'deletion') slot.raiseStamp(this.#earlierOwnersStamp);
+    if (lasts !== undefined) this.#bound.push(request.entry);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
     this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
     const address = log.recentAddress(log.end)!;
@@ -192,9 +239,9 @@ export class Owner {
 
   #refusalOfUnknownProducer({ entry, firstTriedAt }: EntryRequest, slot: Slot, now: number): AppendResult | null {
     if (entry.seq > 1) {
-      const isLost = this.#copies.hasLostOnlyHolder(slot) && !this.#ports.awaitsEntries(slot);
+      const cannotCome = this.#copies.hasLostOnlyHolder(slot) || this.#copies.hasAllEntries(now);
       // after `order` the publisher tries again: meanwhile its earlier messages may arrive here from another node
-      return isLost || this.#copies.knowsEveryPublisher(now) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
+      return cannotCome && !this.#ports.awaitsEntries(slot) ? UNKNOWN_PUBLISHER : OUT_OF_ORDER;
     }
     // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
     const { deduplicator, options } = this.#store;

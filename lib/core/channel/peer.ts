@@ -2,6 +2,7 @@
  * Replication to one other node: whether it is linked, what waits to be sent, and what it has not confirmed yet. A confirmation
  * only counts for the process that sent it, and only while that process lives.
  */
+import { WIRE_VERSIONS } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
@@ -39,6 +40,7 @@ export interface Batch {
 export class Peer implements Replica {
   readonly id: NodeId;
   #generation: Generation = 0;
+  #wire: number = WIRE_VERSIONS.wire;
   #isUp = false;
   #isLive = false;
   /** Rises when what was sent before may be lost: with each new or broken link, and each new process of the peer. */
@@ -67,6 +69,11 @@ export class Peer implements Replica {
 
   get generation(): Generation {
     return this.#generation;
+  }
+
+  /** The version of the protocol on its link. */
+  get wire(): number {
+    return this.#wire;
   }
 
   get resetCount(): number {
@@ -99,7 +106,8 @@ export class Peer implements Replica {
     return oldest === undefined || now - oldest.sentAt <= withinMs;
   }
 
-  connect(generation: Generation): void {
+  connect(generation: Generation, wire: number): void {
+    this.#wire = wire;
     this.setGeneration(generation);
     this.#reset();
     this.#isUp = true;

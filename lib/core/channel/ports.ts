@@ -2,6 +2,7 @@
 import type { Generation, NodeId, Slot } from '../../wire/ids.js';
 import type { Position } from '../../wire/position.js';
 import type { ReplicationMessage } from '../../wire/replication.js';
+import type { UserPresence } from '../presence/types.js';
 import type { Random } from '../random.js';
 import type { Slices } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
@@ -16,16 +17,22 @@ export interface ChannelsPorts {
   readonly commits?: CommitWatcher | undefined;
   /** The cluster's time, in ms since 1970 (../clock.ts). */
   timeAt(now: number): number;
+  /** How far the clock of another node is ahead of that, at most. */
+  aheadMs?(): number;
   /** False while only this machine's date is known, which may be wrong. */
   isTimeKnown(): boolean;
   slotOf(channel: string): Slot;
   /** The channel has readers, on this node or on others. */
   hasReaders(channel: string): boolean;
   /**
-   * Whether the user is known not to read this channel, which this node serves. That takes all reports that came before
+   * Whether the user reads this channel, which this node serves. An answer other than `present` takes all reports that came before
    * `reportsUntil`. Asking makes the node find out.
    */
-  hasGone(channel: string, user: string, reportsUntil: number, now: number): boolean;
+  presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
+  /** The node's address refuses connections, so its process is not running. */
+  isRefusing(peer: NodeId): boolean;
+  /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
+  onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
   deliver(channel: string, entries: readonly Entry[], now: number): void;
   /** Readers of the channel must get this gap notice before any later message. */
@@ -56,8 +63,6 @@ export interface JournalPort {
    * @throws JournalError if that fails; then nothing that this turn has produced may leave the node
    */
   append(record: Uint8Array): void;
-  /** Records with keys or edits follow, so releases that do not know them must refuse the journal from now on. */
-  excludeOldReleases?(): void;
   /** Starts a new journal, which replaces the old one when `complete` is called. */
   begin(): void;
   /** Deletes the records from before `begin`. */

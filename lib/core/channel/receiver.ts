@@ -8,11 +8,13 @@ import { EntryReader } from '../../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { type Removed, type Run, readRemoved, readRun } from '../../wire/push.js';
+import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../wire/push.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
 import { Contradiction } from '../errors.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
+import { learnCensus, learnRemoved } from './gone.js';
+import { keptNameOf } from './keys.js';
 import type { SlotLog } from './log.js';
 import type { Peer } from './peer.js';
 import type { ChannelsPorts } from './ports.js';
@@ -22,6 +24,13 @@ import type { ChannelStore } from './store.js';
 const HEAD_BYTES = 4;
 
 type Ask = Extract<ReplicationMessage, { type: 'ask' }>;
+
+interface WaitingAsk {
+  readonly peer: Peer;
+  readonly ask: Ask;
+  readonly until: number;
+  readonly hasEntries: boolean;
+}
 
 /** A run: the next `left` entries are all that is left of a log up to `upto`. Entries that directly continue a log need none. */
 interface OpenRun {
@@ -40,9 +49,11 @@ export class Receiver {
   #run: OpenRun | null = null;
   /** Slots whose further entries in this push are refused. */
   #refused = new Set<Slot>();
+  /** What the next census in this push lists. */
+  #survivors: readonly Survivor[] = [];
   #twoOwners = 0;
-  /** Requests about slots that this node still serves. It answers them when it has a new table, or at `until`. */
-  #asks: { readonly peer: Peer; readonly ask: Ask; readonly until: number }[] = [];
+  /** Requests about slots that this node still serves. It answers them when the tables agree, or at `until`. */
+  #asks: WaitingAsk[] = [];
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, ports: Pick<ChannelsPorts, 'received'>) {
     this.#ports = ports;
@@ -57,12 +68,16 @@ export class Receiver {
   }
 
   /**
-   * Stores what is new in a push, or in a journal record if `peer` is null.
+   * Stores what is new in a push, or in a journal record if `peer` is null. Returns the bytes for the journal, which lack
+   * the values that this node has refused, because it would accept them from there.
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
-  push(peer: Peer | null, pushed: Uint8Array, now: number): void {
+  push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
     const bytes = bufferOver(pushed);
+    const stored: Uint8Array[] = [];
+    let storedFrom = 0;
     this.#run = null;
+    if (this.#survivors.length > 0) this.#survivors = [];
     if (this.#refused.size > 0) this.#refused = new Set();
     for (let at = 0; at < bytes.length; ) {
       const length = at + HEAD_BYTES <= bytes.length ? lengthAt(bytes, at) : 0;
@@ -70,11 +85,16 @@ export class Receiver {
       const part = partAt(bytes, at);
       if (part === PART.entry) this.#receiveEntry(peer, bytes, at, now);
       else if (part === PART.run) this.#openRun(peer, readRun(bytes, at, length), now);
-      else if (part === PART.removed) this.#learnRemoved(readRemoved(bytes, at, length), now);
-      else this.#receiveKept(peer, bytes, at, now);
+      else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
+      else if (!this.#receiveKept(peer, bytes, at, now)) {
+        if (at > storedFrom) stored.push(bytes.subarray(storedFrom, at));
+        storedFrom = at + length;
+      }
       at += length;
     }
     this.#store.deduplicator.hideDuplicatesOfRemoved(now);
+    if (storedFrom < bytes.length) stored.push(storedFrom === 0 ? bytes : bytes.subarray(storedFrom));
+    return stored;
   }
 
   #receiveEntry(peer: Peer | null, bytes: Buffer, at: number, now: number): void {
@@ -102,11 +122,15 @@ export class Receiver {
     this.#recordSender(peer, log, run?.upto ?? s, now);
   }
 
-  #receiveKept(peer: Peer | null, bytes: Buffer, at: number, now: number): void {
+  /** Returns false if the value is refused. */
+  #receiveKept(peer: Peer | null, bytes: Buffer, at: number, now: number): boolean {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
-    if (entry.tagged?.key === undefined || !isLogId(entry.log)) malformed('kept entry');
+    if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
+    // in the journal, new entries of a log may come before the rewritten values of their slot
+    if (peer !== null && this.#store.hasForgotten(entry)) return false;
     this.#store.addKept(entry, now);
+    return true;
   }
 
   #logOf(entry: EntryReader): SlotLog | null {
@@ -158,22 +182,34 @@ export class Receiver {
   /** A repeated entry must be the same as the one held. */
   #checkIsSame(log: SlotLog, entry: EntryReader): void {
     const address = log.recentAddress(entry.s);
-    if (address === undefined || !this.#store.entries.isHeld(address)) return;
-    const held = this.#store.entries.at(address);
+    const held = address !== undefined && this.#store.entries.isHeld(address) ? this.#store.entries.at(address) : null;
+    // the journal gets the whole push, in which the entry may not be erased yet
+    if (held === null || held.isErased) this.#store.deletions.onDiscarded();
+    if (held === null) return;
     if (held.stamp !== entry.stamp || held.length !== entry.length)
       throw new Contradiction(`log ${log.id} has two different entries with the number ${entry.s}`);
   }
 
-  /** Records which entries the sender has removed, and so will not send. */
-  #learnRemoved({ slot: number, channel: name, logs, producers }: Removed, now: number): void {
-    const slot = this.#store.slot(number);
-    const channel = this.#store.channel(name) ?? this.#store.addChannel(name, slot, now);
-    for (const [id, s] of logs) {
-      const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
-      const part = channel.partOf(log);
-      if (s > part.last) this.#store.skipUnseen(channel, part, s, now);
+  #learn(peer: Peer | null, facts: Facts, now: number): void {
+    if (peer !== null && 'slot' in facts && !this.#copies.slotExists(facts.slot)) malformed('no such slot');
+    switch (facts.type) {
+      case 'removed':
+        return learnRemoved(this.#store, facts, now);
+      case 'survivors':
+        this.#survivors = this.#survivors.concat(facts.survivors);
+        return;
+      case 'census':
+        learnCensus(this.#store, facts, this.#survivors, peer?.id ?? null, now);
+        this.#survivors = [];
+        return;
+      case 'ids':
+        // a file may be read when these ids have long been free
+        if (facts.stamp >= this.#store.stampAt(now - this.#store.options.idTtlMs))
+          this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
+        return;
+      default:
+        facts satisfies never;
     }
-    this.#store.deduplicator.learnRemoved(channel, producers, now);
   }
 
   // how much peers hold
@@ -221,26 +257,38 @@ export class Receiver {
   /**
    * The peer asks what this node holds of these slots. It gets the entries that it lacks, and then a list of the logs held here.
    * `hasSameTable`: both nodes use the same table. If not, this node may still accept publishes to a slot that the peer takes
-   * over. Then it first waits for its next table, or until `answerAt`, so that readers get those messages before later ones.
+   * over. Then it first waits for its next table, so that the peer does not judge keys while this node still does.
    */
   onAsk(peer: Peer, ask: Ask, hasSameTable: boolean, now: number): void {
     if (!ask.slots.every((slot) => this.#copies.slotExists(slot))) malformed('no such slot');
     const stillServes = !hasSameTable && ask.slots.some((slot) => this.#copies.role(slot) === ROLE.serving);
-    if (stillServes && this.#asks.length < LIMITS.slotQuestionsMax)
-      this.#asks.push({ peer, ask, until: now + this.#store.options.takeoverTimeoutMs / 2 });
-    else this.#answer(peer, ask, now);
+    if (!stillServes || this.#asks.length >= LIMITS.slotQuestionsMax) return this.#answer(peer, ask, now);
+    this.#asks.push({ peer, ask, until: now + this.#store.options.takeoverTimeoutMs / 2, hasEntries: false });
   }
 
-  /** When to answer even if this node still serves the slots: in time for the peer, which waits `takeoverTimeoutMs`. */
+  /** When to answer even if this node still serves the slots. */
   get answerAt(): number {
-    return this.#asks[0]?.until ?? Number.POSITIVE_INFINITY;
+    return this.#asks.reduce((at, { until }) => Math.min(at, until), Number.POSITIVE_INFINITY);
   }
 
-  /** Answers the nodes that have waited long enough, or all of them if this node has a new table. */
-  answerAsks(which: 'due' | 'all', now: number): void {
-    const asks = this.#asks.filter(({ until }) => which === 'all' || until <= now);
-    this.#asks = this.#asks.slice(asks.length);
+  /** Answers the waiting requests of these peers. */
+  answerAsks(isOf: (peer: Peer) => boolean, now: number): void {
+    const asks = this.#asks.filter(({ peer }) => isOf(peer));
+    this.#asks = this.#asks.filter(({ peer }) => !isOf(peer));
     for (const { peer, ask } of asks) if (peer.isUp) this.#answer(peer, ask, now);
+  }
+
+  /** A peer accepts messages after `takeoverTimeoutMs`, so it gets the entries before that, but the answer only a lease later. */
+  answerOverdueAsks(now: number): void {
+    const overdue = this.#asks.filter(({ until }) => until <= now);
+    this.#asks = this.#asks.filter(({ until }) => until > now);
+    for (const { peer, ask, hasEntries } of overdue) {
+      if (!peer.isUp) continue;
+      // request 0 does not count as an answer
+      this.#answer(peer, hasEntries ? ask : { ...ask, request: 0 }, now);
+      if (!hasEntries && ask.request > 0)
+        this.#asks.push({ peer, ask, until: now + this.#store.options.leaseMs, hasEntries: true });
+    }
   }
 
   #answer(peer: Peer, { request, slots, held }: Ask, now: number): void {

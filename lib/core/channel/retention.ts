@@ -105,11 +105,10 @@ export class Retention {
   /** Forgets empty logs after a while. Then readers whose position names one may get a needless gap notice. */
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
+    slot.forgetCensuses(now);
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
-    // kept values are only sent to a peer that lacks a log of their slot, so the newest log has to stay
-    const written = this.#store.keys.keepsIn(slot.number)
-      ? slot.logs.filter(({ writer, end }) => writer !== null && end > 0)
-      : [];
+    // kept values and the census are only sent to a peer that lacks a log of their slot, so the newest log has to stay
+    const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
     const carrier = written.reduce((a, b) => (isNewerLog(b.id, a!.id) ? b : a), written[0]);
     for (const log of [...slot.logs]) {
       if (log === slot.own || log === carrier || log.count > 0) continue;

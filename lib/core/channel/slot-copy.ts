@@ -4,9 +4,11 @@
  * earlier one that is held here.
  */
 import type { EntryReader } from '../../wire/entry-bytes.js';
+import { WIRE_WITH_CENSUS } from '../../wire/handshake.js';
 import type { NodeId } from '../../wire/ids.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Channel } from './channel.js';
+import { writeCensus, writeRemoved } from './gone.js';
 import type { ReplicaProgress } from './log.js';
 import { Peer } from './peer.js';
 import type { SlotState } from './slot.js';
@@ -36,14 +38,14 @@ interface PlannedRun {
 
 /**
  * Everything that a node holds, as records of about `COPY_STEP_BYTES`, each like a push to a peer (`copy`) that has nothing yet.
- * Changes made meanwhile may or may not be included.
+ * Changes made meanwhile may or may not be included. `includes` chooses the slots.
  */
-export function* copyStore(store: ChannelStore): Generator<Uint8Array> {
+export function* copyStore(store: ChannelStore, includes = (_: SlotState): boolean => true): Generator<Uint8Array> {
   const pieces = new Pieces();
   const copy = new Peer('' as NodeId);
   try {
     for (const slot of store.slots) {
-      while (slot.logsToSend(copy).length > 0) {
+      while (includes(slot) && slot.logsToSend(copy).length > 0) {
         copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces);
         if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
       }
@@ -74,6 +76,12 @@ export function copySlot(
   const hasHoles = numbers > missing.length;
   const isFirstPush = !slot.logs.some((log) => log.progressOf(peer).knowsWriter);
   if (isFirstPush || hasHoles) for (const channel of slot.channels) writeRemoved(channel, pieces);
+  if (peer.wire >= WIRE_WITH_CENSUS) {
+    const needsCensus = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsCensus);
+    if (needsCensus) writeCensus(store, slot, isFirstPush, pieces);
+    if (needsCensus) for (const ofLog of lagging) ofLog.onCensusSent();
+    if (hasHoles) pieces.addIds(slot.number, slot.lastStamp, store.deduplicator.removedIdsOf(slot.number, 2 * numbers));
+  }
   let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
   for (const { progress, entries, upto } of runs) {
     const { log, next, knowsWriter } = progress;
@@ -98,9 +106,10 @@ function copyKept({ keys }: ChannelStore, slot: SlotState, peer: Peer, budget: n
   for (const kept of keys.keptIn(slot.number)) {
     if (kept.number <= last) continue;
     last = kept.number;
-    const current = keys.eraseIfCleared(kept);
-    if (ofOwnLog === undefined || !hasValue(ofOwnLog, keys.read(current)))
-      pieces.addBytes(current.bytes, 0, current.bytes.length);
+    const entry = keys.read(kept);
+    const isUnreadable = entry.isDeletion && peer.wire < WIRE_WITH_CENSUS;
+    if (!isUnreadable && (ofOwnLog === undefined || !hasValue(ofOwnLog, entry)))
+      pieces.addBytes(kept.bytes, 0, kept.bytes.length);
     if (pieces.length >= until) break;
   }
   for (const ofLog of progress) ofLog.onKeptSent(last);
@@ -165,15 +174,4 @@ function runsOf(missing: readonly MissingEntry[], finished: readonly ReplicaProg
     else last.upto = progress.log.end;
   }
   return runs;
-}
-
-/** Writes what the copy cannot learn from entries, because retention has removed them. */
-function writeRemoved({ name, slot, parts, producers }: Channel, pieces: Pieces): void {
-  const logs = parts
-    .filter(({ count, last }) => count === 0 && last > 0)
-    .map(({ log, last }) => [log.id, last] as const);
-  const removed = [...producers.values()].filter(({ removedSeq }) => removedSeq > 0);
-  if (logs.length === 0 && removed.length === 0) return;
-  const facts = removed.map(({ removedSeq: seq, removedStamp: stamp, ...producer }) => ({ ...producer, seq, stamp }));
-  pieces.addRemoved({ slot: slot.number, channel: name, logs, producers: facts });
 }

@@ -1,11 +1,25 @@
 /** What this node holds of one slot: logs and channels. `ChannelStore.slot` creates this object with the first of them. */
 
-import type { LogId, Slot } from '../../wire/ids.js';
+import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { LogId, NodeId, Slot } from '../../wire/ids.js';
+import { LIMITS } from '../../wire/limits.js';
 import { isNewerLog } from '../../wire/log-name.js';
 import type { HeldLog } from '../../wire/replication.js';
 import { appended } from '../memory/appended.js';
+import type { Census } from './census.js';
 import type { Channel } from './channel.js';
 import type { ParentSlot, Replica, ReplicaProgress, SlotLog } from './log.js';
+
+/** A log whose entries are all removed: its last number, and a stamp that none of them exceeds. */
+interface ForgottenLog {
+  readonly end: number;
+  readonly stamp: number;
+}
+
+const NO_LOGS: ReadonlyMap<LogId, ForgottenLog> = new Map();
+const NO_CENSUSES: ReadonlyMap<NodeId | null, Census> = new Map();
+/** A census is dropped after this time even if the entries that it has counted have not come, because its sender has failed. */
+const CENSUS_KEPT_MS = 10 * 60_000;
 
 export class SlotState implements ParentSlot {
   readonly number: Slot;
@@ -17,6 +31,10 @@ export class SlotState implements ParentSlot {
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
   #longerLog: HeldLog | null = null;
+  #forgottenLogs = NO_LOGS;
+  #unlistedUpTo = 0;
+  /** The last census from each node, or the journal, until this node has had all that it counts. */
+  #censuses = NO_CENSUSES;
 
   constructor(number: Slot, isServed: (slot: Slot) => boolean) {
     this.number = number;
@@ -82,6 +100,75 @@ export class SlotState implements ParentSlot {
   onLongerLog(held: HeldLog): void {
     this.#longerLog = held;
   }
+
+  // what this node has had
+
+  get forgottenLogs(): ReadonlyMap<LogId, ForgottenLog> {
+    return this.#forgottenLogs;
+  }
+
+  /** This node has had the entries up to this stamp of the logs that it no longer knows by name. */
+  get unlistedUpTo(): number {
+    return this.#unlistedUpTo;
+  }
+
+  /** This node has forgotten something that a node which was away may still have to learn. */
+  get hasPurged(): boolean {
+    return this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0);
+  }
+
+  /** The number up to which this node has had the log; undefined if it does not know the log. */
+  seenUpTo(id: LogId): number | undefined {
+    return this.findLog(id)?.end ?? this.#forgottenLogs.get(id)?.end;
+  }
+
+  hasSeen({ log, s, stamp }: EntryReader): boolean {
+    const end = this.seenUpTo(log);
+    return end === undefined ? stamp <= this.#unlistedUpTo : s <= end;
+  }
+
+  /** This node or another has removed all entries of the log, and forgets it. */
+  onForgotten(id: LogId, end: number, stamp: number): void {
+    const log = this.findLog(id);
+    if (log?.isOwn === false) {
+      log.skipTo(end);
+      log.raisePurgedUpTo(end);
+    }
+    const logs = [...new Map(this.#forgottenLogs).set(id, { end, stamp })].sort(([, a], [, b]) => a.stamp - b.stamp);
+    if (logs.length > LIMITS.forgottenLogsMax) this.raiseUnlistedUpTo(logs.shift()![1].stamp);
+    this.#forgottenLogs = new Map(logs);
+  }
+
+  raiseUnlistedUpTo(stamp: number): void {
+    if (stamp > this.#unlistedUpTo) this.#unlistedUpTo = stamp;
+  }
+
+  addCensus(from: NodeId | null, census: Census): void {
+    this.#censuses = new Map(this.#censuses).set(from, census);
+  }
+
+  /** While one node fills this one, another may send it entries that are gone. */
+  hasCensusThat(test: (census: Census) => boolean): boolean {
+    return this.#censuses !== NO_CENSUSES && [...this.#censuses.values()].some(test);
+  }
+
+  forgetCensuses(now: number): void {
+    if (this.#censuses === NO_CENSUSES) return;
+    const isNeeded = ({ logs, receivedAt }: Census): boolean =>
+      now - receivedAt < CENSUS_KEPT_MS && [...logs].some(({ id, end }) => end > (this.seenUpTo(id) ?? 0));
+    const needed = [...this.#censuses].filter(([, census]) => isNeeded(census));
+    this.#censuses = needed.length === 0 ? NO_CENSUSES : new Map(needed);
+  }
+
+  /** Makes it as if this node had never had a log of the slot. The slot must have no channels. */
+  reset(): void {
+    for (const log of [...this.#logs]) this.removeLog(log);
+    this.#forgottenLogs = NO_LOGS;
+    this.#unlistedUpTo = 0;
+    this.#censuses = NO_CENSUSES;
+  }
+
+  // logs and channels
 
   addLog(log: SlotLog): void {
     this.#logs = appended(this.#logs, log);

@@ -3,7 +3,7 @@
  * ids always match them.
  */
 import type { GapReason } from '../../wire/client.js';
-import { type Entry, messageIdOf, shownFieldsOf } from '../../wire/entry.js';
+import type { Entry } from '../../wire/entry.js';
 import { EntryReader, placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
 import type { LogId, Slot } from '../../wire/ids.js';
@@ -18,6 +18,7 @@ import { Deduplicator } from './deduplicator.js';
 import { Deletions } from './deletions.js';
 import { Entries } from './entries.js';
 import { KeyStore } from './key-store.js';
+import { type Keys, keptNameOf, type Newest } from './keys.js';
 import { SlotLog, type Writer } from './log.js';
 import { type ChannelsOptions, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
@@ -63,8 +64,6 @@ export class ChannelStore {
   readonly #channels: (Map<string, Channel> | undefined)[] = [];
   #channelCount = 0;
   #channelBytes = 0;
-  /** The last number in each forgotten log, by slot and log, so that no search is needed if a reader's position names the log. */
-  readonly #forgotten = new Map<string, number>();
   readonly #reader = new EntryReader();
   #count = 0;
   #removed = 0;
@@ -79,7 +78,7 @@ export class ChannelStore {
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
-    this.keys = new KeyStore(options);
+    this.keys = new KeyStore(options, { slices: ports.slices, onPurged: (name) => this.#onPurged(name) });
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
   }
 
@@ -101,13 +100,9 @@ export class ChannelStore {
     for (const { logs } of this.#slots) yield* logs;
   }
 
-  forgottenEnd(slot: Slot, log: LogId): number | undefined {
-    return this.#forgotten.get(`${slot} ${log}`);
-  }
-
   /** Whether a peer that holds this much of a log has entries that this node has never had. */
   lacks({ slot, logId, heldUpTo }: HeldLog): boolean {
-    return heldUpTo > (this.log(slot, logId)?.end ?? this.forgottenEnd(slot, logId) ?? 0);
+    return heldUpTo > (this.findSlot(slot)?.seenUpTo(logId) ?? 0);
   }
 
   get sizes() {
@@ -184,7 +179,7 @@ export class ChannelStore {
   addLog(id: LogId, slot: SlotState, writer: Writer | null, now: number, isOwn = false): SlotLog {
     const log = new SlotLog(id, slot, writer, now, isOwn);
     // if this node has forgotten the log, the entries that it removed must not come back
-    const forgotten = this.forgottenEnd(slot.number, id) ?? 0;
+    const forgotten = slot.seenUpTo(id) ?? 0;
     log.skipTo(forgotten);
     log.raiseForgottenUpTo(forgotten);
     slot.addLog(log);
@@ -193,8 +188,12 @@ export class ChannelStore {
 
   // adding entries
 
+  stampAt(now: number): number {
+    return Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS;
+  }
+
   nextStamp(slot: SlotState, now: number): number {
-    return Math.max(Math.floor(this.#ports.timeAt(now)) * STAMPS_PER_MS, slot.lastStamp + 1);
+    return Math.max(this.stampAt(now), slot.lastStamp + 1);
   }
 
   /** Appends a publish to a log of this process. `askedAt`: see `Deletion`. */
@@ -204,7 +203,6 @@ export class ChannelStore {
     const part = channel.partOf(log);
     const s = log.end + 1;
     const stamp = this.nextStamp(slot, now);
-    this.#freeIdsIfCleared(channel, stamp, now);
     const segment = this.entries.segmentWithRoom(roomFor(unplaced));
     const start = segment.end;
     const isFirst = channel.isNew && !this.evictedNames.has(slot.number, channel.name);
@@ -220,29 +218,40 @@ export class ChannelStore {
     const part = channel.partOf(log);
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
-    if (entry.stamp > channel.removedStamp) {
-      this.#freeIdsIfCleared(channel, entry.stamp, now);
+    const slot = this.slot(log.slot.number);
+    if (entry.stamp > channel.removedStamp && !slot.hasCensusThat((census) => census.isRemoved(entry))) {
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       return channel;
     }
     log.skipTo(entry.s);
-    this.#skipTo(channel, part, entry.s, now);
+    this.skipUnseen(channel, part, entry.s, now);
+    this.deletions.onDiscarded();
     this.deduplicator.onEntryLate(channel, entry, now);
     this.addKept(entry, now);
     return null;
   }
 
-  /** Adds the value of a key that is in no log any more. If it changes the state, readers get a gap, and so load that again. */
+  /** Adds the value of a key, or a deletion, that is in no log any more. If it changes the state, readers get a gap, and so load that again. */
   addKept(entry: EntryReader, now: number): void {
-    if (entry.tagged?.key === undefined) return;
-    const channel = this.#channelOf(this.slot(entry.slot), entry, now);
+    const slot = this.slot(entry.slot);
+    if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return;
+    const channel = this.#channelOf(slot, entry, now);
     // or the next value could get a lower version than this one
-    this.slot(entry.slot).raiseStamp(entry.stamp);
+    slot.raiseStamp(entry.stamp);
     this.#addedBytes += entry.length;
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
-    const isDeleted = entry.stamp < (channel.deletionOf(messageIdOf(entry))?.stamp ?? 0);
-    if (this.keys.onOlder(entry, isDeleted, now) && channel.slot.isServed) this.#ports.onGap(channel, now);
+    if (channel.isCleared(entry)) return;
+    const isDeleted = entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
+    if (this.keys.onOlder(entry, isDeleted || this.keys.isDeleted(entry), now) && channel.slot.isServed)
+      this.#ports.onGap(channel, now);
+  }
+
+  /** Whether this node has had a value that a peer keeps, and has forgotten it since, because its key was removed. */
+  hasForgotten(value: EntryReader): boolean {
+    if (value.isNull || value.isDeletion) return false;
+    const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
+    return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
   }
 
   /** When the oldest of the entries and values that were received since the last call was published; infinity if none was. */
@@ -254,16 +263,6 @@ export class ChannelStore {
 
   /** The channel's entries up to `s` in this log will not come, because retention removed them on the other nodes. */
   skipUnseen(channel: Channel, part: ChannelPart, s: number, now: number): void {
-    channel.onUnseenRemovals();
-    this.#skipTo(channel, part, s, now);
-  }
-
-  /** Entries that this node has missed may have cleared the channel. Then a new message with an older one's id is not a duplicate. */
-  #freeIdsIfCleared(channel: Channel, newStamp: number, now: number): void {
-    if (channel.takeUnseenRemovals()) this.deletions.freeIds(channel, newStamp - 1, now);
-  }
-
-  #skipTo(channel: Channel, part: ChannelPart, s: number, now: number): void {
     part.skipTo(s);
     if (channel.setDelivered(part, s) && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
@@ -279,14 +278,15 @@ export class ChannelStore {
     if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    if (entry.hasTags) {
+    if (entry.hasTags && !channel.isCleared(entry)) {
       // no reader gets a duplicate that its owner knew to be one
       const isDisputed =
         known !== null && !log.isOwn && (known === 'removed' || !this.entries.at(known).isOfLog(log.id));
       this.keys.onAdded(this.entries.at(address), isDisputed, now);
     }
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
-    if (entry.isDeletion || channel.hasDeletions) this.deletions.onEntry(channel, address, askedAt, now);
+    if (entry.isDeletion || channel.hasDeletions || channel.isCleared(entry))
+      this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
   }
 
@@ -296,24 +296,57 @@ export class ChannelStore {
     return this.entries.at(address);
   }
 
+  /**
+   * Whether the entry has `ifAbsent`, and did not get its key. An owner that is cut off or dies may append one that it cannot commit,
+   * and the next owner then gives the key to another publisher.
+   */
+  isBeatenClaim(channel: Channel, address: number): boolean {
+    if (channel.parts.length === 1 || !this.entries.at(address).tagged?.ifAbsent) return false;
+    const { stamp, version, tagged } = this.entries.at(address);
+    const { log } = this.entries.partAt(channel, address);
+    const hasSuccessor = channel.parts.some((part) => part.log !== log && part.log.lastStamp >= stamp);
+    if (!hasSuccessor || this.keys.of(channel.name)?.newestOf(tagged!.key!)?.version === version) return false;
+    for (const other of this.entries.between(channel, stamp, Number.POSITIVE_INFINITY)) {
+      const next = this.entries.at(other);
+      // if the key's next entry is a claim too, its owner saw no value, and so did not know this one
+      if (next.tagged?.key === tagged!.key && !next.isDuplicate && next.version > version)
+        return next.tagged!.ifAbsent === true && !next.isOfLog(log.id);
+    }
+    return false;
+  }
+
+  /** The address of a key's newest entry; undefined if that is no longer in its channel, but kept. */
+  addressOfValue(keys: Keys, { key, version, stamp }: Newest): number | undefined {
+    if (keys.kept.get(key)?.version === version) return undefined;
+    for (const address of this.entries.between(this.channel(keys.channel)!, stamp, stamp))
+      if (this.entries.at(address).version === version) return address;
+    throw new InvariantBroken(`the value of a key in ${keys.channel} is neither held nor kept`);
+  }
+
+  /** Valid until the next entry is read. */
+  entryOfValue(keys: Keys, newest: Newest): EntryReader {
+    const address = this.addressOfValue(keys, newest);
+    return address === undefined ? this.keys.read(keys.kept.get(newest.key)!) : this.entries.at(address);
+  }
+
   /** The newest entry of each of these keys, in the channel or kept. It scans the channel, so it is for rare cases. */
   valuesOf(name: string, keys: ReadonlySet<string>, counts: (address: number) => boolean = () => true): Entry[] {
     const channel = this.channel(name);
-    const values = new Map<string, Entry>();
-    for (let i = (channel?.length ?? 0) - 1; i >= 0 && values.size < keys.size; i--) {
+    const newest = new Map<string, { readonly version: string; readonly address: number }>();
+    for (let i = 0; i < (channel?.length ?? 0); i++) {
       const address = channel!.at(i)!;
-      const { tagged, isDuplicate, log } = this.entries.at(address);
-      const key = tagged?.key;
-      if (key === undefined || !keys.has(key) || values.has(key) || isDuplicate || !counts(address)) continue;
-      values.set(key, this.entryAt(channel!, address).toEntry(log, name, ''));
+      const entry = this.entries.at(address);
+      const key = entry.tagged?.key;
+      if (key === undefined || !keys.has(key) || entry.isDuplicate || channel!.isCleared(entry)) continue;
+      const { version } = entry;
+      if (version > (newest.get(key)?.version ?? '') && counts(address)) newest.set(key, { version, address });
     }
-    for (const key of keys) {
-      const kept = this.keys.of(name)?.kept.get(key);
-      const found = values.get(key);
-      if (kept !== undefined && (found === undefined || kept.version > shownFieldsOf(found)!.version!))
-        values.set(key, this.keys.toEntry(kept));
-    }
-    return [...values.values()];
+    return [...keys].flatMap((key) => {
+      const [kept, held] = [this.keys.of(name)?.kept.get(key), newest.get(key)];
+      if (kept !== undefined && kept.version > (held?.version ?? '')) return this.keys.toEntry(kept);
+      const entry = held && this.entries.at(held.address);
+      return entry?.toEntry(entry.log, name, '') ?? [];
+    });
   }
 
   channelAt(address: number): Channel {
@@ -338,7 +371,13 @@ export class ChannelStore {
     const messages = limits.messages === 0 && !slot.isServed ? MESSAGES_ON_COPIES : limits.messages;
     // with a history of 1, the end of a channel must not push out its last value
     const room = messages > 0 && channel.endsWithoutContent ? messages + 1 : messages;
-    return channel.messages > room || channel.bytes > limits.bytes;
+    if (channel.bytes > limits.bytes) return true;
+    // the removals of keys that follow the end must not push it out either
+    return channel.messages > room && !(room > 0 && channel.hasEnded && this.#beginsWithEnd(channel));
+  }
+
+  #beginsWithEnd(channel: Channel): boolean {
+    return this.entries.stampOf(channel.at(0)!) === channel.endStamp;
   }
 
   /** Call it when the channel has grown, or may keep less than before. */
@@ -360,15 +399,21 @@ export class ChannelStore {
     return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
   }
 
-  /** Removes the oldest entry of the channel. */
-  removeFirst(channel: Channel, reason: GapReason, now: number): void {
+  /** Removes the oldest entry of the channel. `mayBeVoid`: no node may have acknowledged it, so its id does not stay taken. */
+  removeFirst(channel: Channel, reason: GapReason, now: number, mayBeVoid = false): void {
     const address = channel.at(0)!;
-    if (channel.hasDeletions) this.deletions.onRemoving(channel, address);
+    if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
+    const freesId = mayBeVoid || this.isBeatenClaim(channel, address);
     const entry = this.entries.at(address);
-    this.deduplicator.onEntryRemoved(channel, entry, now);
+    this.deduplicator.onEntryRemoved(
+      channel,
+      entry,
+      freesId ? 'free' : reason === 'size' ? 'pass on' : 'remember',
+      now,
+    );
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
-    if (entry.hasTags) this.keys.onRemoved(entry);
+    if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
@@ -377,7 +422,33 @@ export class ChannelStore {
     this.#removed++;
   }
 
+  /** Removes all entries up to this stamp, because entries that this node has missed may have deleted them. */
+  removeUpTo(channel: Channel, stamp: number, now: number): void {
+    let hadUndelivered = false;
+    while (channel.length > 0 && this.entries.stampOf(channel.at(0)!) <= stamp) {
+      hadUndelivered ||= !this.mayRemoveFirst(channel);
+      // the node that has removed it sends its id if that is still taken
+      this.removeFirst(channel, 'size', now, true);
+      this.deletions.onDiscarded();
+    }
+    channel.raiseRemovedStamp(stamp);
+    this.slot(channel.slot.number).raiseStamp(stamp);
+    if (hadUndelivered) this.#ports.onGap(channel, now);
+  }
+
+  /** A census has removed values of the channel. Readers get a gap, and so load the state again. */
+  onValuesGone(name: string, now: number): void {
+    const slot = this.slot(this.#ports.slotOf(name));
+    this.deletions.onDiscarded();
+    if (slot.isServed) this.#ports.onGap(this.channel(name) ?? this.addChannel(name, slot, now), now);
+  }
+
   // forgetting
+
+  /** If the channel is forgotten, `forgetChannel` has done this. */
+  #onPurged(name: string): void {
+    for (const { log, last } of this.channel(name)?.parts ?? []) log.raisePurgedUpTo(last);
+  }
 
   /** Forgets an empty channel. Its logs remember up to which number they had entries of it. */
   forgetChannel(channel: Channel): void {
@@ -404,16 +475,16 @@ export class ChannelStore {
       this.forgetChannel(channel);
     }
     this.keys.forgetSlot(slot.number);
-    for (const log of [...slot.logs]) slot.removeLog(log);
-    const prefix = `${slot.number} `;
-    for (const name of this.#forgotten.keys()) if (name.startsWith(prefix)) this.#forgotten.delete(name);
-    this.deletions.onGivenUp();
+    slot.reset();
+    this.deletions.onDiscarded();
   }
 
   forgetLog(log: SlotLog): void {
-    this.slot(log.slot.number).removeLog(log);
-    this.#forgotten.set(`${log.slot.number} ${log.id}`, log.end);
-    if (this.#forgotten.size > LIMITS.forgottenLogsMax) this.#forgotten.delete(this.#forgotten.keys().next().value!);
+    const slot = this.slot(log.slot.number);
+    slot.removeLog(log);
+    // a node that has only skipped the log does not know its stamps, but they are older than that
+    const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));
+    if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);
   }
 
   /** Forgets old ids, and channels that were evicted long ago. */

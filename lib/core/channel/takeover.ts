@@ -1,7 +1,8 @@
 /**
  * Takes over the slots that this node gains. Any node may hold a copy, so this node asks all others, and serves the slots when
  * all have answered, or after a short time. Missing answers lose nothing, because every node also sends what it holds to the node
- * that it considers the owner (rule R3 in docs/design/channels.md). Asking only makes refused publishes and waiting readers rarer.
+ * that it considers the owner (rule R3 in docs/design/channels.md). But reads and keys wait longer for them: until a
+ * silent owner's lease (lease.ts) has ended.
  */
 import type { Slot } from '../../wire/ids.js';
 import type { HeldLog } from '../../wire/replication.js';
@@ -23,6 +24,16 @@ interface Round {
 /** A peer holds more of a log than this node, and sends it until `until`. */
 interface Awaited extends HeldLog {
   readonly peer: Peer;
+  readonly until: number;
+}
+
+interface Unanswered {
+  readonly waitingFor: Set<Peer>;
+  /** One of the silent peers may still act as the owner of these slots, until `leasesEndAt`. */
+  slots: ReadonlySet<Slot>;
+  readonly leasesEndAt: number;
+  /** This node held nothing of these, and so still knows nothing. It waits for linked peers until `until`. */
+  readonly empty: ReadonlySet<Slot>;
   readonly until: number;
 }
 
@@ -58,11 +69,8 @@ export class Takeover {
   readonly #serveReady: (budget: number) => void;
   #readyAt = 0;
   readonly #awaited = new Map<Slot, Awaited[]>();
-  /** Rounds that ended without all answers, each with the slots of which this node held nothing, and so still knows nothing. */
-  readonly #unanswered = new Map<
-    number,
-    { readonly slots: Set<Slot>; readonly waitingFor: Set<Peer>; readonly until: number }
-  >();
+  /** Rounds that ended without all answers. */
+  readonly #unanswered = new Map<number, Unanswered>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, owner: Owner, ports: ChannelsPorts) {
     this.#store = store;
@@ -141,7 +149,7 @@ export class Takeover {
   }
 
   /**
-   * Call it after this process was paused, because another node may own its slots by now. Publishes wait for the answers of all
+   * Call it when this node has a lease again, because another may have owned its slots meanwhile. Publishes and reads wait for the answers of all
    * nodes, or for a short time, so that this node recognises messages that another owner has already stored.
    */
   askAgain(now: number): void {
@@ -161,7 +169,7 @@ export class Takeover {
     return round;
   }
 
-  #askPeer({ request, slots }: Round, peer: Peer): void {
+  #askPeer({ request, slots }: Pick<Round, 'request' | 'slots'>, peer: Peer): void {
     peer.queueMessage({ type: 'ask', request, slots, held: this.#store.heldOf(slots) });
   }
 
@@ -181,15 +189,19 @@ export class Takeover {
 
   /** Whether entries of the slot that a peer has listed are still on their way, or a slow peer may have all of them. */
   awaitsEntries(slot: Slot): boolean {
-    for (const { slots, waitingFor } of this.#unanswered.values()) {
-      if (slots.has(slot) && [...waitingFor].some((peer) => peer.isLive && peer.isUp)) return true;
+    for (const { slots, empty, waitingFor } of this.#unanswered.values()) {
+      const isAwaited = (peer: Peer): boolean => peer.isLive && (slots.has(slot) || (empty.has(slot) && peer.isUp));
+      if ([...waitingFor].some(isAwaited)) return true;
     }
     return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#store.lacks(log)) ?? false;
   }
 
   /** Stops waiting for entries that have arrived, or have taken too long. */
   forgetAwaited(now: number): void {
-    for (const [request, { until }] of this.#unanswered) if (now >= until) this.#unanswered.delete(request);
+    for (const [request, round] of this.#unanswered) {
+      if (now >= round.leasesEndAt) round.slots = new Set();
+      if (now >= Math.max(round.until, round.leasesEndAt)) this.#unanswered.delete(request);
+    }
     for (const [slot, logs] of this.#awaited) {
       if (now >= logs.at(-1)!.until || !this.awaitsEntries(slot)) this.#awaited.delete(slot);
     }
@@ -198,6 +210,8 @@ export class Takeover {
   /** Asks the peer again, because its answer may have been lost with its old link. */
   onPeerUp(peer: Peer): void {
     for (const round of this.#rounds.values()) if (round.waitingFor.has(peer)) this.#askPeer(round, peer);
+    for (const [request, { slots, waitingFor }] of this.#unanswered)
+      if (slots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...slots] }, peer);
   }
 
   /** The members have changed. Stops waiting for nodes that are dead. */
@@ -210,13 +224,22 @@ export class Takeover {
 
   #endRound(round: Round, now: number): void {
     this.#rounds.delete(round.request);
-    if (this.#rounds.size === 0) this.#owner.resume(now);
     // usually empty after `askAgain`, whose slots are served already
     const slots = round.slots.filter((slot) => this.#copies.role(slot) === ROLE.takingOver);
     if (round.waitingFor.size > 0) {
       const empty = new Set(slots.filter((slot) => (this.#store.findSlot(slot)?.logs.length ?? 0) === 0));
-      const until = now + this.#store.options.extraCopyMs;
-      this.#unanswered.set(round.request, { slots: empty, waitingFor: round.waitingFor, until });
+      const { extraCopyMs, leaseMs, takeoverTimeoutMs } = this.#store.options;
+      const times = { leasesEndAt: round.deadline - takeoverTimeoutMs + leaseMs, until: now + extraCopyMs };
+      this.#unanswered.set(round.request, {
+        slots: new Set(round.slots),
+        empty,
+        waitingFor: round.waitingFor,
+        ...times,
+      });
+    }
+    if (this.#rounds.size === 0 && this.#owner.isPaused) {
+      this.#owner.resume(now);
+      this.#ports.onReadable?.();
     }
     for (const number of slots) this.#ready.add(number);
     this.#readyAt = now;

@@ -211,7 +211,8 @@ export class Feed {
 /** A feed on another node than the owner's has no `Channel` to ask, so it follows the end by the entries that it delivers. */
 function endIdAfter(entry: Entry, endId: string | null): string | null {
   if (isEnd(entry.kind)) return entry.id;
-  if (endId === null) return null;
+  // the owner removes keys of a channel that has ended too
+  if (endId === null || entry.version !== undefined) return endId;
   // the channel is open again if its end or all is deleted, or if a new message follows
   const deleted = idToDelete(entry);
   return typeof deleted === 'string' && deleted !== endId ? endId : null;

@@ -38,7 +38,7 @@ export interface HistoryQueriesPorts {
   ownerOf(slot: Slot): NodeId | undefined;
   serves(slot: Slot): boolean;
   hurry(slot: Slot, now: number): void;
-  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'state' | 'deliveryCheck'>;
+  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'state' | 'deliveryCheck' | 'hasLease'>;
   /** Too few nodes are alive for any commit. */
   isShort(): boolean;
 }
@@ -285,6 +285,7 @@ export class HistoryQueries {
   ): ReadResult | null {
     const { after, limit, waitedMs, isEdited } = request;
     const { localReads } = this.#ports;
+    if (!localReads.hasLease(now)) return null;
     if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
     const version = parseState(after);
     if (version !== null) return localReads.state(channel, version);

@@ -62,14 +62,14 @@ const SKIPPED_ENTRIES_MAX = 2_048;
 const EVICTED_LOG = lostName('evicted_' as LogId);
 
 export class LocalReads {
-  readonly #channels: Pick<Channels, 'isReadable'>;
+  readonly #channels: Pick<Channels, 'isReadable' | 'lease'>;
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #lostLogs: LostLogs;
   readonly #clock: Pick<ClusterClock, 'at'>;
 
   constructor(
-    channels: Pick<Channels, 'store' | 'copies' | 'isReadable'>,
+    channels: Pick<Channels, 'store' | 'copies' | 'isReadable' | 'lease'>,
     lostLogs: LostLogs,
     clock: Pick<ClusterClock, 'at'>,
   ) {
@@ -94,6 +94,11 @@ export class LocalReads {
   /** Whether this node holds entries of the channel after the position, committed or not. */
   hasNews(name: string, after: Position): boolean {
     return this.#store.channel(name)?.parts.some(({ log, last }) => last > lastEntryOf(after, log.id)) ?? false;
+  }
+
+  /** False if other nodes may have replaced this one, which it may not have noticed yet after a stall. */
+  hasLease(now: number): boolean {
+    return this.#channels.lease.isValid(now);
   }
 
   head(name: string): Position {
@@ -179,8 +184,7 @@ export class LocalReads {
 
   /** All messages before this index are deleted. */
   #indexOfClearing(channel: Channel): number {
-    const clearing = channel.deletionNaming(null);
-    return clearing === undefined ? 0 : this.#store.entries.indexOfStamp(channel, clearing.stamp);
+    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
   }
 
   /**
@@ -188,7 +192,7 @@ export class LocalReads {
    * the channel is not readable.
    */
   read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult | null {
-    if (!this.#channels.isReadable(name)) return null;
+    if (!this.#channels.isReadable(name) || !this.hasLease(now)) return null;
     const channel = this.#store.channel(name);
     if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
     const from = after === 'start' ? EMPTY_POSITION : after;
@@ -208,7 +212,7 @@ export class LocalReads {
     const reading = new Reading(this.#store, channel, position, isEdited);
     let i = this.#startAfter(channel, position);
     for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
-      if (reading.isAfterHole(i)) {
+      if (reading.isAfterHole(i) || reading.isLateClearing(i)) {
         // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
         if (reading.entries.length > 0) break;
         reason ??= channel.removalReason;
@@ -300,8 +304,8 @@ export class LocalReads {
     let index = channel.length;
     for (let left = count; index > oldest && left > 0; ) {
       const address = channel.at(--index)!;
-      const { isEndWithoutContent, isMessage } = entries.at(address);
-      if (isEndWithoutContent || !isMessage) continue;
+      const { isEndWithoutContent, isMessage, stamp } = entries.at(address);
+      if (isEndWithoutContent || !isMessage || (channel.hasEnded && stamp > channel.endStamp)) continue;
       // messages that are about to be delivered count too, since their publishers may have been answered
       if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
     }
@@ -396,6 +400,24 @@ class Reading {
     return entry.s > had && entry.s <= deliveredUpTo && entry.previous > had;
   }
 
+  /** The entry clears the channel, and the reader has later ones. It may drop those, or have skipped some whose ids are now free. */
+  isLateClearing(index: number): boolean {
+    const { entries } = this.#store;
+    const channel = this.#channel;
+    const address = channel.at(index)!;
+    if (entries.stampOf(address) !== channel.clearedStamp || this.#has(address)) return false;
+    if (!entries.isDelivered(channel, address)) return false;
+    return channel.parts.some(({ log }) => {
+      const next = entries.firstOf(channel, log, index + 1);
+      return next !== undefined && this.#has(next);
+    });
+  }
+
+  #has(address: number): boolean {
+    const { entries } = this.#store;
+    return entries.sOf(address) <= lastEntryOf(this.#position, entries.partAt(this.#channel, address).log.id);
+  }
+
   /** Moves the position past the removed entries, and returns it. */
   skipHole(index: number): Position {
     const { log } = this.#partOf(index);
@@ -428,10 +450,7 @@ class Reading {
   }
 
   #readerHas(address: number): boolean {
-    const { entries } = this.#store;
-    const hasRead = (other: number) =>
-      entries.sOf(other) <= lastEntryOf(this.#position, entries.partAt(this.#channel, other).log.id);
-    return this.#store.deduplicator.isRepeat(this.#channel, address, hasRead);
+    return this.#store.deduplicator.isRepeat(this.#channel, address, (other) => this.#has(other));
   }
 
   #partOf(index: number): ChannelPart {

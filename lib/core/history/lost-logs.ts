@@ -82,7 +82,7 @@ export class LostLogs {
       // not lost: this node has forgotten the empty channel
       if (log !== undefined && part === undefined && s <= log.forgottenUpTo) continue;
       // −1 if this node has never known the log
-      const end = log?.end ?? this.#store.forgottenEnd(slot, id) ?? -1;
+      const end = this.#store.findSlot(slot)?.seenUpTo(id) ?? -1;
       if (s <= end) {
         if (part !== undefined && s <= part.last) {
           // the entry is held here, but not committed

@@ -3,10 +3,9 @@
  * page, so a reader that merges pages and live messages by version misses nothing. Like history, pages show only what is committed.
  */
 import { lengthOf } from '../../wire/entry-head.js';
-import type { LogId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Channel } from '../channel/channel.js';
-import type { Keys, Newest } from '../channel/keys.js';
+import { isKeptDeletion, isShown, type Keys, type Newest } from '../channel/keys.js';
 import type { ChannelStore } from '../channel/store.js';
 import type { Entry } from '../types.js';
 
@@ -21,12 +20,10 @@ export function statePage(
   const channel = store.channel(name);
   const entries: Entry[] = [];
   const uncommitted = new Set<string>();
-  const clearingBefore = store.keys.clearingBefore(name);
   let bytes = 0;
   for (const newest of keys.newerThan(after)) {
     // a removal only matters to a reader that may still get an older value from the channel
-    const isRemoval = newest.length === 0 || newest.stamp < clearingBefore;
-    if (isRemoval && newest.stamp <= (channel?.removedStamp ?? Infinity)) continue;
+    if (!isShown(newest) && (newest.stamp <= (channel?.removedStamp ?? Infinity) || isKeptDeletion(newest))) continue;
     if (entries.length >= LIMITS.statePageKeys || bytes >= LIMITS.statePageBytes) return { entries, complete: false };
     const entry = committedEntry(store, keys, channel, newest);
     if (entry === null) uncommitted.add(newest.key);
@@ -44,14 +41,9 @@ export function statePage(
 }
 
 function committedEntry(store: ChannelStore, keys: Keys, channel: Channel | undefined, newest: Newest): Entry | null {
-  const kept = keys.kept.get(newest.key);
-  if (kept?.version === newest.version) return store.keys.toEntry(kept);
-  for (const address of store.entries.between(channel!, newest.stamp, newest.stamp)) {
-    const entry = store.entryAt(channel!, address);
-    const log: LogId = entry.log;
-    if (!newest.version.endsWith(log)) continue;
-    const value = entry.toEntry(log, keys.channel, '');
-    return store.entries.isDelivered(channel!, address) ? value : null;
-  }
-  return null;
+  const address = store.addressOfValue(keys, newest);
+  if (address === undefined) return store.keys.toEntry(keys.kept.get(newest.key)!);
+  if (!store.entries.isDelivered(channel!, address)) return null;
+  const entry = store.entries.at(address);
+  return entry.toEntry(entry.log, keys.channel, '');
 }

@@ -116,6 +116,11 @@ export const TIMINGS = {
   },
 } as const satisfies Record<string, MembershipTiming>;
 
+/** How long a node that others have just answered is surely not declared failed. The rest of a suspicion allows for clocks. */
+export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
+  return 0.75 * suspicionMinMs;
+}
+
 export interface MembershipOptions {
   /** Name of the cluster. It is part of the signature, so that a record is only valid in its own cluster. */
   readonly cluster: string;

@@ -115,8 +115,6 @@ export class KnownIds {
   readonly #held = new HashSet();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
-  /** When the current period began. */
-  #since = 0;
 
   /** Number of ids of messages in history. */
   get heldCount(): number {
@@ -140,15 +138,18 @@ export class KnownIds {
     this.#removed.add(hash);
   }
 
-  /** Begins a new period if the current one has lasted for `periodMs`. */
-  tick(now: number, periodMs: number): void {
-    if (now - this.#since < periodMs) return;
-    this.#since = now;
+  /** Another node has removed a message with this id. */
+  addRemoved(hash: number): void {
+    this.#removed.add(hash);
+  }
+
+  /** Forgets the ids of messages that were removed before the previous call. */
+  forgetEarlier(): void {
     this.#removed.forgetEarlier();
   }
 }
 
-/** Never 0. The same `id` has a different hash for each user, channel and seed. With a new seed, all ids are new. */
+/** Never 0. The same `id` has a different hash for each user, channel and seed. With a new seed, all ids are new. Nodes exchange and store these hashes, so they must not change. */
 export function hashOfId(channel: string, user: string, id: string, seed = 1): number {
   const low = hash32(id, hash32(user, hash32(channel, seed)));
   const high = hash32(id, low) & 0x1f_ffff;

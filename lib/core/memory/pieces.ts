@@ -2,7 +2,15 @@
  * Collects the byte ranges that make up one push (a frame with entries that a peer lacks), or one record of the journal. Entries
  * stay where they are stored, and adjacent ranges are merged, so usually nothing is copied.
  */
-import { PartWriter, type Removed, type Run } from '../../wire/push.js';
+import type { Slot } from '../../wire/ids.js';
+import {
+  type CensusPart,
+  PartWriter,
+  type Removed,
+  type Run,
+  SURVIVORS_PER_PART,
+  type Survivor,
+} from '../../wire/push.js';
 import { offsetOf, type Segments } from './segments.js';
 
 export class Pieces {
@@ -25,15 +33,28 @@ export class Pieces {
 
   /** Adds the header that says which entries of a log follow (push.ts). */
   addRun(run: Run): void {
-    this.#parts ??= new PartWriter();
-    const start = this.#parts.run(run);
-    this.addBytes(this.#parts.bytes, start, this.#parts.length);
+    this.#addPart((parts) => parts.run(run));
   }
 
   /** Adds what must be known about entries that retention has removed (push.ts). */
   addRemoved(removed: Removed): void {
+    this.#addPart((parts) => parts.removed(removed));
+  }
+
+  addCensus(census: CensusPart, survivors: readonly Survivor[]): void {
+    for (let i = 0; i < survivors.length; i += SURVIVORS_PER_PART)
+      this.#addPart((parts) => parts.survivors(survivors.slice(i, i + SURVIVORS_PER_PART)));
+    this.#addPart((parts) => parts.census(census));
+  }
+
+  addIds(slot: Slot, stamp: number, hashes: readonly number[]): void {
+    if (hashes.length > 0) this.#addPart((parts) => parts.ids(slot, stamp, hashes));
+  }
+
+  /** `write` returns where its part starts. */
+  #addPart(write: (parts: PartWriter) => number): void {
     this.#parts ??= new PartWriter();
-    const start = this.#parts.removed(removed);
+    const start = write(this.#parts);
     this.addBytes(this.#parts.bytes, start, this.#parts.length);
   }
 

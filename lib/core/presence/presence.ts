@@ -21,7 +21,7 @@ import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, USER_COST } from './times.js';
-import type { ClientReader, Ending, PresenceEvent, PresenceResult, Snapshot } from './types.js';
+import type { ClientReader, Ending, PresenceEvent, PresenceResult, Snapshot, UserPresence } from './types.js';
 
 export class ChannelPresence {
   readonly #ports: PresencePorts;
@@ -180,13 +180,13 @@ export class ChannelPresence {
   }
 
   /**
-   * Whether the user is known not to read a channel that this node serves. That takes all reports that came before
+   * Whether the user reads a channel that this node serves. An answer other than `present` takes all reports that came before
    * `reportsUntil`. The first call for a channel only begins to find out.
    */
-  hasGone(channel: string, user: string, reportsUntil: number, now: number): boolean {
-    const hasGone = this.#rosters.hasGone(channel, user, now);
+  presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence {
+    const presence = this.#rosters.presenceOf(channel, user, now);
     this.#handleToSelf(now);
-    return hasGone && this.#backlog.handledUpTo(now) >= reportsUntil;
+    return presence === 'present' || this.#backlog.handledUpTo(now) >= reportsUntil ? presence : 'unknown';
   }
 
   /** Whether an owner has asked who reads the channel here, or will for the app. */

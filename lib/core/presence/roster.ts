@@ -9,6 +9,7 @@ import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/pr
 import type { Slices, Work } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import { CHECK_COST, PRESENCE_TIMES } from './times.js';
+import type { UserPresence } from './types.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
 
@@ -72,6 +73,8 @@ export class Roster {
   #sweeps = 0;
   /** Users of a lost node, and until when they stay as last sent, earliest first. Then they may be gone or have another state. */
   readonly #lost = new Map<string, number>();
+  /** The last users whose nodes have said that they left. Only bound keys need them. */
+  #left: Set<string> | null = null;
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
   #anonymousMin = { count: 0, until: 0 };
   /** The numbers of anonymous readers and of users last sent to watchers. */
@@ -114,9 +117,10 @@ export class Roster {
     return subject === OCCUPANCY ? this.#shownUsers + this.#shownAnonymous > 0 : this.#users.has(subject);
   }
 
-  /** The user is known not to read the channel. */
-  lacks(user: string): boolean {
-    return this.#isSettled && !this.#users.has(user) && !this.#awaitsParts;
+  presenceOf(user: string): UserPresence {
+    if ((this.#users.get(user)?.reports.length ?? 0) > 0) return 'present';
+    if (!this.#isSettled || this.#users.has(user) || this.#awaitsParts) return 'unknown';
+    return this.#left?.has(user) ? 'left' : 'missing';
   }
 
   get #awaitsParts(): boolean {
@@ -207,6 +211,7 @@ export class Roster {
       rosterUser.reports = [...rosterUser.reports, report];
     else rosterUser.reports = rosterUser.reports.map((other) => (other.node === from ? report : other));
     this.#lost.delete(user);
+    this.#left?.delete(user);
     this.#change(user);
   }
 
@@ -215,6 +220,9 @@ export class Roster {
     if (!rosterUser?.reports.some(({ node }) => node === from)) return;
     rosterUser.reports = withoutNode(rosterUser.reports, from);
     this.#change(user);
+    if (this.neededUntil === 0 || rosterUser.reports.length > 0) return;
+    this.#left = (this.#left ?? new Set<string>()).add(user);
+    if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
   }
 
   #change(user: string): void {

@@ -8,6 +8,7 @@ import { visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
 import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import type { UserPresence } from './types.js';
 
 export class Rosters {
   readonly #ports: PresencePorts;
@@ -58,14 +59,14 @@ export class Rosters {
     return this.#rosters.get(channel)?.isReported(subject) ?? false;
   }
 
-  hasGone(channel: string, user: string, now: number): boolean {
+  presenceOf(channel: string, user: string, now: number): UserPresence {
     let roster = this.#rosters.get(channel);
     if (roster === undefined) {
       roster = this.#create(channel, now);
       this.#pending.add(roster);
     }
     roster.neededUntil = now + PRESENCE_TIMES.leaseMs;
-    return roster.lacks(user);
+    return roster.presenceOf(user);
   }
 
   onUnwatch(from: NodeId, channel: string): void {

@@ -78,3 +78,6 @@ export interface EventBatch {
 
 /** `refused`: the app objects to something in the batch. `failed`: it did not answer, or may accept the same batch later. */
 export type BatchOutcome = 'accepted' | 'refused' | 'failed';
+
+/** Whether a user reads a channel. `left`: the user's node has said so. `missing`: no node reports the user, but none has said why. */
+export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';

@@ -39,6 +39,10 @@ export const ROUTING_LIMITS = {
 } as const;
 
 const NOT_UPGRADED = refusal('not-upgraded');
+const OUT_OF_TOUCH = refusal(
+  'copies',
+  'this node was stalled, or reaches fewer than `acks` nodes; the message was rejected',
+);
 const INVALID_DATA = refusal(
   'bad-request',
   `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
@@ -57,8 +61,10 @@ export interface PublishRouterPorts {
   nextHopTo(owner: NodeId): NodeId;
   /** Whether this node owns the slot in its own table, even if it has yet to find out what others hold of it. */
   owns(slot: Slot): boolean;
-  /** This process has just woken from a pause. */
-  hasJustWoken(now: number): boolean;
+  /** This node has been stalled or cut off for so long that a publisher may have given up, and gone on elsewhere. */
+  isOutOfTouch(now: number): boolean;
+  /** The peer has been declared failed, so what comes from it may have waited as long. */
+  hasFailed(peer: NodeId): boolean;
   /** Another node would drop or misread keys and edits. */
   hasOldPeer(): boolean;
   append(request: EntryRequest & { readonly slot: Slot }, now: number): void;
@@ -226,6 +232,7 @@ export class PublishRouter {
   publish(request: AppendRequest, now: number): void {
     if ((request.key ?? request.replaces) !== undefined && this.#ports.hasOldPeer()) return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
+    if (this.#ports.isOutOfTouch(now)) return request.done(OUT_OF_TOUCH);
     if (this.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     const slot = this.#ports.slotOf(request.channel);
     const { firstTriedAt } = request;
@@ -262,14 +269,15 @@ export class PublishRouter {
   /** @throws Error if the bytes are malformed: the link is then closed */
   onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
     const forwards = new ForwardsReader(bytes);
-    for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, now);
+    const isStale = this.#ports.isOutOfTouch(now) || this.#ports.hasFailed(from);
+    for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, isStale, now);
   }
 
-  #onForward(from: NodeId, forward: Forward, now: number): void {
+  #onForward(from: NodeId, forward: Forward, isStale: boolean, now: number): void {
     const { req, hops, ageMs, toNode } = forward;
     const entry = readForwarded(forward.entry);
-    // it may have waited through the pause, while its sender had it stored elsewhere. If that still waits, it sends it again
-    if (entry === null || this.#ports.hasJustWoken(now)) {
+    // a stale publish may have been stored elsewhere meanwhile. If its sender still waits, it sends it again
+    if (entry === null || isStale) {
       if (req > 0) this.#ports.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
       return;
     }
@@ -348,6 +356,12 @@ export class PublishRouter {
   /** Sends nothing if the link has changed, because the peer has given up the request. */
   answer(to: PeerOrigin, result: AppendResult, isDelegated: boolean): void {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#ports.answer(to.from, to.req, result, isDelegated);
+  }
+
+  /** Ends all publishes that wait here, as if their deadlines had passed. */
+  expireAll(): void {
+    this.tick(Number.POSITIVE_INFINITY);
+    this.#retriedDueAt = Number.POSITIVE_INFINITY;
   }
 
   retryLater(publish: RoutedPublish): void {

@@ -3,6 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
+import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
@@ -84,6 +85,7 @@ export function deleteMessages(
 async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
+  let mayBeStored = false;
   for (let tries = 0; ; tries++) {
     const result = await append(context, message, firstTriedAt);
     if (result.ok) return { id: result.id, channel, position: result.position, copies: result.copies };
@@ -91,7 +93,9 @@ async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode
     const waitMs = ceilingMs(FIRST_RETRY_DELAY_MS, RETRY_DELAY_MAX_MS, tries);
     const mustGiveUp =
       context.core.state === 'left' || context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
-    if (!error.retry || error.code === finalCode || mustGiveUp) throw error;
+    if (!error.retry) throw error;
+    if (error.code === finalCode || mustGiveUp) throw mayBeStored ? plainError('timeout') : error;
+    mayBeStored ||= error.code === 'timeout';
     await delay(waitMs);
   }
 }

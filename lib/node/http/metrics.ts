@@ -82,6 +82,7 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_connections',
   'halod_slots',
   'halod_keys',
+  'halod_keys_memory_ratio',
   'halod_members',
   'halod_nodes_wanted',
   'halod_ready',
@@ -137,6 +138,10 @@ export class Metrics {
     const connections = gauge('halod_connections', 'Connections of clients, by transport', ['transport']);
     const slots = gauge('halod_slots', 'Slots that this node owns');
     const keys = gauge('halod_keys', 'Keys with a value on this node, copies included');
+    const keysMemory = gauge(
+      'halod_keys_memory_ratio',
+      'Share of the memory for keys that their values take; at 1, new keys are refused',
+    );
     const members = gauge('halod_members', 'Nodes of the cluster as this node sees them, by state', ['state']);
     const wanted = gauge(
       'halod_nodes_wanted',
@@ -163,7 +168,9 @@ export class Metrics {
       connections.set({ transport: 'socket' }, stats.tunnels);
       const cluster = core.cluster();
       slots.set(cluster.nodes.find((node) => node.id === core.id)?.slots ?? 0);
-      keys.set(core.channels.store.keys.count);
+      const { count, reservedBytes, reservedBytesMax } = core.channels.store.keys;
+      keys.set(count);
+      keysMemory.set(reservedBytes / reservedBytesMax);
       members.reset();
       for (const node of cluster.nodes) members.inc({ state: node.state });
       wanted.set(cluster.wanted.nodes);

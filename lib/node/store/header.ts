@@ -5,11 +5,7 @@
 import { VERSION } from '../version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
-export const FORMAT = 3;
-/** The same without keys and edits, which 1.0.0-rc.1 reads. */
-const FORMAT_OF_RC1 = 2;
-/** Releases up to 1.0.0-rc.1 read only the field `format`. They write this value, and refuse any other. */
-const OLD_MARK = 1;
+export const FORMAT = 4;
 
 /** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
 export interface JournalScope {
@@ -20,8 +16,6 @@ export interface JournalScope {
 export interface Header extends JournalScope {
   /** The format of the records. Null up to 1.0.0-rc.1, where it is 1 or 2, and only the records themselves tell which. */
   readonly records: number | null;
-  /** Releases up to 1.0.0-rc.1 do not refuse the file. */
-  readonly admitsOldReleases: boolean;
 }
 
 export class NewerFormatError extends Error {
@@ -37,9 +31,10 @@ export class NewerFormatError extends Error {
   }
 }
 
-export function headerOf({ cluster, slots }: JournalScope, admitsOldReleases = false): Buffer {
-  const [format, records] = admitsOldReleases ? [OLD_MARK, FORMAT_OF_RC1] : [FORMAT, FORMAT];
-  return Buffer.from(JSON.stringify({ halod: 'history', format, records, release: VERSION, cluster, slots }));
+/** Releases up to 1.0.0-rc.1 read only `format`, and wrote 1 there for formats 1 and 2. Later ones read `records` too. */
+export function headerOf({ cluster, slots }: JournalScope): Buffer {
+  const versions = { format: FORMAT, records: FORMAT, release: VERSION };
+  return Buffer.from(JSON.stringify({ halod: 'history', ...versions, cluster, slots }));
 }
 
 /** Null if the record is not a header. `source` names the file in the error. @throws NewerFormatError */
@@ -55,5 +50,5 @@ export function parseHeader(record: Uint8Array, source: string): Header | null {
   for (const version of [records ?? format, format])
     if (typeof version !== 'number' || version < 1 || version > FORMAT)
       throw new NewerFormatError(source, version, release);
-  return { cluster, slots, records, admitsOldReleases: format === OLD_MARK } as Header;
+  return { cluster, slots, records } as Header;
 }

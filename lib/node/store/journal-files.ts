@@ -4,9 +4,8 @@
  * the last second. After a failed write nothing more is written, because records after a hole could not be read.
  */
 
-import { close as closeFile, existsSync, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
+import { close as closeFile, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
 import { stat, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { OptionError } from '../../config/options.js';
 import type { JournalPort, Restored } from '../../core/channel/ports.js';
@@ -18,7 +17,6 @@ import { checkFormat, type JournalFile, journalFile, journalFilesIn, setAside, s
 import { headerOf, type JournalScope } from './header.js';
 import { Format1Converter } from './legacy.js';
 import { type DirectoryLock, lockDirectory } from './lock.js';
-import { MEMBERS_FILE } from './members-file.js';
 import { type Damage, frameOf, readHeader, recordsOf } from './records.js';
 
 const SYNC_INTERVAL_MS = 1_000;
@@ -61,7 +59,6 @@ interface OpenFile extends JournalFile {
 export class JournalFiles implements JournalPort {
   readonly #directory: string;
   readonly #scope: JournalScope;
-  #admitsOldReleases: boolean;
   readonly #events: JournalFilesEvents;
   readonly #stats: JournalFilesStats;
   readonly #lock: DirectoryLock;
@@ -114,7 +111,6 @@ export class JournalFiles implements JournalPort {
   ) {
     this.#directory = directory;
     this.#scope = scope;
-    this.#admitsOldReleases = allowsGoingBack(directory, files);
     this.#events = events;
     this.#stats = stats;
     this.#lock = lock;
@@ -161,17 +157,7 @@ export class JournalFiles implements JournalPort {
     if (previous !== null) this.#enqueue(() => this.#syncAndClose(previous));
     this.#currentFile = this.#create();
     this.#knownFiles.add(this.#currentFile.path);
-    this.#write(this.#currentFile, headerOf(this.#scope, this.#admitsOldReleases));
-  }
-
-  /** A release refuses a directory for one header that it does not know, so a file with only that is enough. @throws HistoryError */
-  excludeOldReleases(): void {
-    if (!this.#admitsOldReleases) return;
-    this.#admitsOldReleases = false;
-    const file = this.#create();
-    this.#knownFiles.add(file.path);
-    this.#write(file, headerOf(this.#scope));
-    this.#enqueue(() => this.#syncAndClose(file));
+    this.#write(this.#currentFile, headerOf(this.#scope));
   }
 
   /** Deletes the older files, because the core has written all its history to the new one. */
@@ -293,16 +279,6 @@ export class JournalFiles implements JournalPort {
     const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
     this.#events.onWarning(text, kind !== 'torn');
   }
-}
-
-/**
- * 1.0.0-rc.1 reads today's records until one has a key or an edit, so a directory that it wrote stays open to it until then. All others are closed to both older releases,
- * because 0.1.0 accepts the same headers and would delete the history. Unlike 1.0.0-rc.1, it wrote no file of members.
- */
-function allowsGoingBack(directory: string, files: readonly JournalFile[]): boolean {
-  const headers = files.flatMap(({ path }) => readHeader(path) ?? []);
-  const hasMembers = existsSync(join(directory, MEMBERS_FILE));
-  return hasMembers && headers.length > 0 && headers.every(({ admitsOldReleases }) => admitsOldReleases);
 }
 
 /** Why the history in a file cannot be used by this node; '' if it can. */

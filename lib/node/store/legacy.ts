@@ -177,6 +177,6 @@ class Format1Reader extends ByteReader {
     const producers: RemovedUpTo[] = [];
     for (let i = this.uint(); i > 0; i--)
       producers.push({ user: '', publisher: this.#publisher(), seq: this.uint(), stamp });
-    return { slot, channel, logs, producers };
+    return { slot, channel, logs, producers, removedStamp: 0, clearedStamp: 0 };
   }
 }

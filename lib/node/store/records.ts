@@ -49,13 +49,10 @@ export function readHeader(path: string): Header | null {
   }
 }
 
-/**
- * Passes on a backup that arrives in pieces, but its header only if `keepsHeader` says so. Without the header it can be
- * appended to another backup.
- */
-export async function* filterHeader(
+/** Passes on a backup that arrives in pieces, with what `replace` returns in place of its header. */
+export async function* replaceHeader(
   pieces: AsyncIterable<Uint8Array>,
-  keepsHeader: (header: Uint8Array) => boolean,
+  replace: (header: Uint8Array) => Uint8Array,
 ): AsyncGenerator<Uint8Array> {
   let start = Buffer.alloc(0);
   let isPastHeader = false;
@@ -65,7 +62,7 @@ export async function* filterHeader(
       start = Buffer.concat([start, piece]);
       const end = start.length < PREFIX_BYTES ? Number.POSITIVE_INFINITY : PREFIX_BYTES + start.readUInt32LE(0);
       isPastHeader = start.length >= end;
-      if (isPastHeader) yield keepsHeader(start.subarray(PREFIX_BYTES, end)) ? start : start.subarray(end);
+      if (isPastHeader) yield Buffer.concat([replace(start.subarray(PREFIX_BYTES, end)), start.subarray(end)]);
     }
   }
 }

@@ -53,7 +53,12 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   },
   {
     name: 'the ids of a channel stay taken after it was cleared',
-    edit: { file: 'core/channel/deletions', find: 'this.freeIds(channel, stamp, now);', replace: ';' },
+    edit: {
+      file: 'core/channel/entries',
+      find: '(entry.stamp > clearedStamp || entry.isDeletion)',
+      replace: 'true',
+      alsoEdit: { file: 'core/channel/deduplicator', find: 'return clearedStamp === 0 ?', replace: 'return true ?' },
+    },
     profiles: ['arrivals'],
     seedsMax: 1,
     quick: true,
@@ -141,7 +146,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a new copy does not learn which messages retention has removed',
     edit: {
-      file: 'core/channel/slot-copy',
+      file: 'core/channel/gone',
       find: 'if (logs.length === 0 && removed.length === 0)',
       replace: 'if (true)',
     },
@@ -299,7 +304,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'the journal lacks the entries from other nodes',
     edit: {
       file: 'core/channel/channels',
-      find: 'this.#journal?.onReceived(m.bytes);',
+      find: 'this.#journal?.onReceived(stored);',
       replace: ';',
     },
     profiles: ['outage'],

@@ -1,0 +1,137 @@
+/**
+ * Tells whether other nodes may have replaced this one. They declare it failed only after it has been silent for a while, so
+ * for a little less than that after enough of them have answered it, it is still the owner of its slots. It asks them in the
+ * background, so no publish or read waits for a round trip. The time counts from the question, because an answer may have waited
+ * in a socket through a stall or a cut.
+ */
+import type { Copies } from './copies.js';
+import type { Peer } from './peer.js';
+
+/** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
+const RENEWALS = 6;
+/** If a renewal is overdue, this many more peers are asked. */
+const SPARE_PEERS = 8;
+/** After this many times its length, callers may have given up and sent their requests to another node. */
+const LOST_FACTOR = 1.5;
+/** After a stall, it takes this long to read the requests that have waited in sockets. */
+const WAITING_REQUESTS_MS = 250;
+
+export interface LeasePorts {
+  /** Another node may own this one's slots soon. */
+  onLapsed(): void;
+  /** The requests that wait on this node are too old to be applied. */
+  onLost(): void;
+  onRegained(now: number): void;
+}
+
+export class Lease {
+  readonly #copies: Copies;
+  readonly #leaseMs: number;
+  readonly #ports: LeasePorts;
+  #state: 'held' | 'lapsed' | 'lost' = 'held';
+  /** When this node sent the last question that enough peers have answered. Infinity until the first `tick`. */
+  #confirmedAt = Number.POSITIVE_INFINITY;
+  #lapsedAt = Number.NEGATIVE_INFINITY;
+  #refusesUntil = 0;
+  #renewAt = 0;
+  /** When each recent question was sent, by its number. */
+  readonly #askedAt = new Map<number, number>();
+  /** When the last question was sent that each peer has answered. */
+  readonly #answered = new WeakMap<Peer, number>();
+
+  constructor(copies: Copies, leaseMs: number, ports: LeasePorts) {
+    this.#copies = copies;
+    this.#leaseMs = leaseMs;
+    this.#ports = ports;
+  }
+
+  get renewAt(): number {
+    return this.#renewAt;
+  }
+
+  /** The last time at which the lease was not held. */
+  get lapsedAt(): number {
+    return this.#lapsedAt;
+  }
+
+  /** As of the last `update`. */
+  get isHeld(): boolean {
+    return this.#state === 'held';
+  }
+
+  isValid(now: number): boolean {
+    return this.isHeld && !this.#isSilentFor(this.#leaseMs, now);
+  }
+
+  /** A request that this node has now may have waited so long that its caller has had it stored elsewhere, and written more since. */
+  isLost(now: number): boolean {
+    return now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+  }
+
+  #isSilentFor(ms: number, now: number): boolean {
+    return now - this.#confirmedAt >= ms && this.#copies.hasOtherMembers;
+  }
+
+  update(now: number): void {
+    if (this.isHeld && !this.isValid(now)) {
+      this.#state = 'lapsed';
+      this.#renewAt = now;
+      this.#ports.onLapsed();
+    }
+    if (this.isHeld) return;
+    this.#lapsedAt = now;
+    if (this.#state === 'lost' || !this.isLost(now)) return;
+    this.#state = 'lost';
+    this.#refusesUntil = now + WAITING_REQUESTS_MS;
+    this.#ports.onLost();
+  }
+
+  tick(now: number): void {
+    if (this.#confirmedAt > now) this.#confirmedAt = now;
+    this.update(now);
+    if (now < this.#renewAt) return;
+    const intervalMs = this.#leaseMs / RENEWALS;
+    this.#renewAt = now + intervalMs;
+    const needed = this.#copies.witnessesNeeded;
+    if (needed === 0) return this.#confirm(now, now);
+    const request = this.#copies.nextRequest();
+    this.#askedAt.set(request, now);
+    if (this.#askedAt.size > RENEWALS) this.#askedAt.delete(this.#askedAt.keys().next().value!);
+    const isOverdue = now - this.#confirmedAt > 1.5 * intervalMs;
+    // a question about no slots, which nodes of all releases answer at once
+    for (const peer of this.#latestWitnesses().slice(0, needed + (isOverdue ? SPARE_PEERS : 0)))
+      peer.queueMessage({ type: 'ask', request, slots: [], held: [] });
+  }
+
+  /** The peer has answered an `ask`, which may be one of other parts of the core. */
+  onAnswer(peer: Peer, request: number, now: number): void {
+    const askedAt = this.#askedAt.get(request);
+    if (askedAt === undefined) return;
+    this.update(now);
+    this.#answered.set(peer, askedAt);
+    const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];
+    this.#confirm(last === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(last), now);
+  }
+
+  /** A node that is cut off asks as soon as it has a link again. */
+  onPeerUp(now: number): void {
+    if (!this.isHeld) this.#renewAt = now;
+  }
+
+  #confirm(askedAt: number, now: number): void {
+    if (askedAt > this.#confirmedAt) this.#confirmedAt = askedAt;
+    if (this.isHeld || now - this.#confirmedAt >= this.#leaseMs) return;
+    this.#state = 'held';
+    this.#ports.onRegained(now);
+  }
+
+  /** The linked peers, beginning with the one that has answered last. */
+  #latestWitnesses(): Peer[] {
+    const linked = this.#copies.livePeers().filter(({ isUp }) => isUp);
+    return linked.sort((a, b) => this.#answeredAt(b) - this.#answeredAt(a) || 0);
+  }
+
+  #answeredAt(peer: Peer): number {
+    return this.#answered.get(peer) ?? Number.NEGATIVE_INFINITY;
+  }
+}
