@@ -1,5 +1,5 @@
 /**
- * Checks keys and edits, in the simulator and in the torture run. Each write has a value of its own. In the end the owner must have
+ * Checks keys and edits. Each write has a value of its own. In the end the owner must have
  * no acknowledged write lost and no removed key back, and every reader must have what the owner has.
  */
 
