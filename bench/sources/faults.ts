@@ -1,4 +1,4 @@
-/** Writes to a source while its node is killed, paused and drained, and checks what the callback of a client gets. */
+/** Writes to a source while its node is killed, paused and drained and its server fails over, and checks what the callback of a client gets. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../lib/client/index.js';
 import type { SourceStatus } from '../../lib/node/sources/status.js';
@@ -19,6 +19,8 @@ export interface FaultsOutcome {
 const NAME = 'faults';
 const CHANNELS = 20;
 const WRITE_ENTRIES = 500;
+/** The entries that are delivered just before a failover, and that the new server lacks. */
+const UNREPLICATED_ENTRIES = 40;
 const PATIENCE_MS = 60_000;
 /** Repetitions would arrive within this time after the last entry. */
 const SETTLE_MS = 1_500;
@@ -109,6 +111,13 @@ class FaultRun {
       await this.#queue.server.start();
       await this.#queue.connect();
     };
+    const failOver = async (): Promise<void> => {
+      await this.#writing;
+      await this.#queue.failOver(NAME, async () => {
+        await this.#write(this.#written + UNREPLICATED_ENTRIES);
+        await this.#catchUp();
+      });
+    };
     const restartCluster = async (): Promise<void> => {
       const nodes = cluster.live;
       await Promise.all(nodes.map((node) => node.kill()));
@@ -119,6 +128,7 @@ class FaultRun {
       ['a node joins', () => this.#start('n4')],
       ['its node drains', (node) => cluster.drain(node.name).then(() => cluster.remove(node.name))],
       ['the source is killed and restarts', restartSource],
+      ['the source fails over to another server', failOver],
       ['its node is paused until another has replaced it', suspend],
       ['all nodes are killed and restart', restartCluster],
     ];

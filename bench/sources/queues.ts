@@ -4,6 +4,7 @@ import type { Admin, BaseOptions, Producer } from '@platformatic/kafka';
 import pg from 'pg';
 import { createClient } from 'redis';
 import type { SourceOptions } from '../../lib/config/source.js';
+import { freePort } from '../harness/servers.js';
 import { until } from '../torture/harness/cluster.js';
 import { NODE_22, PASSWORD, type Server, startKafka, startPostgres, startRedis } from './servers.js';
 
@@ -22,6 +23,8 @@ export interface TestedQueue {
   write(name: string, orders: readonly Order[]): Promise<void>;
   /** Writes them so that no reader sees them until the returned function is called. */
   hold(name: string, orders: readonly Order[]): Promise<() => Promise<unknown>>;
+  /** Lets another server take over. What `meanwhile` writes is lost by that, except in Kafka, which waits for its replicas. */
+  failOver(name: string, meanwhile: () => Promise<unknown>): Promise<void>;
   /** Resolves once the server can be written to. */
   connect(): Promise<void>;
   close(): Promise<void>;
@@ -56,7 +59,7 @@ export function insert(client: pg.Pool | pg.PoolClient, table: string, values: r
   return client.query(`insert into ${table} (data) select * from jsonb_array_elements($1)`, [JSON.stringify(values)]);
 }
 
-class PostgresQueue implements TestedQueue {
+export class PostgresQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly pool: pg.Pool;
@@ -89,6 +92,18 @@ class PostgresQueue implements TestedQueue {
     await client.query('begin');
     await insert(client, name, orders);
     return () => client.query(end).finally(() => client.release());
+  }
+
+  async failOver(_: string, meanwhile: (promoted: PostgresQueue) => Promise<unknown>): Promise<void> {
+    const standby = await connected(new PostgresQueue(await startPostgres(this.server)));
+    try {
+      await standby.pool.query('select pg_promote()');
+      await meanwhile(standby);
+      await this.server.replaceWith(standby.server);
+      await this.connect();
+    } finally {
+      await standby.close();
+    }
   }
 
   async close(): Promise<void> {
@@ -132,6 +147,29 @@ export class RedisQueue implements TestedQueue {
     return () => this.send('RENAME', 'held', name);
   }
 
+  /** Resolves once the replica has all that this server has. */
+  async startReplica(): Promise<RedisQueue> {
+    const replica = await connected(new RedisQueue(await startRedis()));
+    await replica.send('REPLICAOF', '127.0.0.1', String(this.server.port));
+    // after the transfer, the replica writes its files again
+    const isReady =
+      /master_link_status:up.*aof_rewrite_in_progress:0|aof_rewrite_in_progress:0.*master_link_status:up/s;
+    await until('the replica', READY_TIMEOUT_MS, async () => isReady.test(String(await replica.send('INFO'))));
+    return replica;
+  }
+
+  async failOver(_: string, meanwhile: (promoted: RedisQueue) => Promise<unknown>): Promise<void> {
+    const replica = await this.startReplica();
+    try {
+      await replica.send('REPLICAOF', 'NO', 'ONE');
+      await meanwhile(replica);
+      await this.server.replaceWith(replica.server);
+      await this.connect();
+    } finally {
+      await replica.close();
+    }
+  }
+
   async close(): Promise<void> {
     this.#client.destroy();
     await this.server.close();
@@ -148,17 +186,19 @@ function recordsOf(topic: string, orders: readonly Order[]) {
   }));
 }
 
-class KafkaQueue implements TestedQueue {
+export class KafkaQueue implements TestedQueue {
   readonly server: Server;
   readonly url: string;
   readonly library: KafkaLibrary;
   readonly options: BaseOptions;
   admin!: Admin;
   producer!: Producer;
+  readonly #controllerPort: number;
   readonly #topics: string[] = [];
 
-  constructor(server: Server, library: KafkaLibrary) {
+  constructor(server: Server, controllerPort: number, library: KafkaLibrary) {
     this.server = server;
+    this.#controllerPort = controllerPort;
     this.library = library;
     this.url = `kafka://app${LOGIN}:${server.port}`;
     const sasl = { mechanism: 'PLAIN', username: 'app', password: PASSWORD } as const;
@@ -205,6 +245,36 @@ class KafkaQueue implements TestedQueue {
     return () => transaction[end]().finally(() => producer.close());
   }
 
+  /** A second broker leads the topic during `meanwhile`, and is then killed. */
+  async failOver(topic: string, meanwhile: (leaderUrl: string) => Promise<unknown>): Promise<void> {
+    const second = await startKafka(2, this.#controllerPort);
+    try {
+      await this.#assign(topic, [2]);
+      await this.#assign(topic, [2, 1]);
+      await this.connect();
+      await meanwhile(`kafka://app${LOGIN}:${second.port}`);
+    } finally {
+      await second.close();
+    }
+    await this.#assign(topic, [1]);
+    await this.connect();
+  }
+
+  /** Resolves once these brokers have the topic, and the first one leads it. */
+  async #assign(name: string, replicas: number[]): Promise<void> {
+    const connection = new this.library.Connection('writer', { sasl: this.options.sasl! });
+    await connection.connect('127.0.0.1', this.server.port);
+    const partitions = Array.from({ length: KAFKA_PARTITIONS }, (_, partitionIndex) => ({ partitionIndex, replicas }));
+    const { api } = this.library.alterPartitionReassignmentsV0;
+    await untilItWorks(() => api.async(connection, READY_TIMEOUT_MS, true, [{ name, partitions }]));
+    await connection.close();
+    await untilItWorks(async () => {
+      const { topics } = await this.admin.metadata({ topics: [name], forceUpdate: true });
+      for (const { leader, isr } of topics.get(name)!.partitions)
+        if (leader !== replicas[0] || isr.length !== replicas.length) throw new Error(`the replicas are ${isr}`);
+    });
+  }
+
   async close(): Promise<void> {
     await this.#disconnect();
     await this.server.close();
@@ -237,7 +307,10 @@ async function connected<Q extends TestedQueue>(queue: Q): Promise<Q> {
 export const QUEUES = {
   postgres: async () => connected(new PostgresQueue(await startPostgres())),
   redis: async () => connected(new RedisQueue(await startRedis())),
-  kafka: async () => connected(new KafkaQueue(await startKafka(), await loadKafka())),
+  kafka: async () => {
+    const controllerPort = await freePort();
+    return connected(new KafkaQueue(await startKafka(1, controllerPort), controllerPort, await loadKafka()));
+  },
 } as const;
 
 export type QueueName = keyof typeof QUEUES;

@@ -1,4 +1,4 @@
-/** Starts PostgreSQL, Redis, Kafka and NATS on free ports of the loopback interface. `install` in this folder provides them. */
+/** Starts PostgreSQL, PgBouncer, Redis, Kafka and NATS on free ports of the loopback interface. `install` in this folder provides them. */
 import { execFileSync } from 'node:child_process';
 import { chownSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,8 +19,8 @@ export const PASSWORD = 'open/sesame';
 
 export class Server {
   readonly port: number;
-  readonly #command: readonly string[];
-  readonly #directory: string;
+  #command: readonly string[];
+  #directory: string;
   #process: RunningProcess | null = null;
 
   /** `prepare` writes the server's files, and returns its command. */
@@ -38,6 +38,10 @@ export class Server {
     this.#directory = directory;
   }
 
+  get directory(): string {
+    return this.#directory;
+  }
+
   /** After `kill`, it starts with its data. */
   async start(): Promise<void> {
     this.#process = await startServer(this.#command, this.port);
@@ -49,42 +53,79 @@ export class Server {
     await this.#process.exited;
   }
 
+  /** Kills this server, and restarts the other one at its port, as when an address is moved to it. */
+  async replaceWith(other: Server): Promise<void> {
+    await Promise.all([this.kill(), other.kill()]);
+    this.#command = other.#command.map((word) => (word === String(other.port) ? String(this.port) : word));
+    [this.#directory, other.#directory] = [other.#directory, this.#directory];
+    await this.start();
+  }
+
   async close(): Promise<void> {
     await this.kill();
     removeDirectory(this.#directory);
   }
 }
 
-export function startPostgres(): Promise<Server> {
+/** Gives the directory to a user other than root. Returns the words that run a command as that user. */
+function withoutRoot(directory: string): string[] {
+  if (process.getuid!() !== 0) return [];
+  chownSync(directory, NOBODY, NOBODY);
+  return ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'];
+}
+
+export function postgresProgram(name: string): string {
+  return join(POSTGRES, readdirSync(POSTGRES).sort().at(-1)!, 'bin', name);
+}
+
+/** With a `primary`, it is a standby of that server. Its Unix socket is in its directory. */
+export function startPostgres(primary?: Server): Promise<Server> {
   return Server.start((port, directory) => {
-    const programs = join(POSTGRES, readdirSync(POSTGRES).sort().at(-1)!, 'bin');
-    const isRoot = process.getuid!() === 0;
-    if (isRoot) chownSync(directory, NOBODY, NOBODY);
-    const prefix = isRoot ? ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'] : [];
+    const prefix = withoutRoot(directory);
     const [data, passwordFile] = [join(directory, 'data'), join(directory, 'password')];
     writeFileSync(passwordFile, PASSWORD);
-    const login = ['--username=app', `--pwfile=${passwordFile}`, '--auth=scram-sha-256'];
-    const [program, ...args] = [
-      ...prefix,
-      join(programs, 'initdb'),
-      data,
-      '--no-sync',
-      '--encoding=UTF8',
-      '--locale=C',
-      ...login,
-    ];
-    execFileSync(program!, args, { cwd: directory, stdio: 'pipe' });
+    const login = [`--pwfile=${passwordFile}`, '--auth=scram-sha-256'];
+    const create =
+      primary === undefined
+        ? [postgresProgram('initdb'), '--encoding=UTF8', '--locale=C', ...login]
+        : [postgresProgram('pg_basebackup'), '-h', HOST, '-p', String(primary.port), '-R', '--checkpoint=fast'];
+    const [program, ...args] = [...prefix, ...create, '-D', data, '--username=app', '--no-sync'];
+    execFileSync(program!, args, { cwd: directory, stdio: 'pipe', env: { ...process.env, PGPASSWORD: PASSWORD } });
+    const address = ['-h', HOST, '-p', String(port), '-k', directory];
     const settings = ['-c', 'fsync=off', '-c', 'max_prepared_transactions=2'];
-    return [...prefix, join(programs, 'postgres'), '-D', data, '-h', HOST, '-p', String(port), '-k', '', ...settings];
+    return [...prefix, postgresProgram('postgres'), '-D', data, ...address, ...settings];
+  });
+}
+
+/** In transaction mode, with only one connection to the server. */
+export function startPgBouncer(server: Server): Promise<Server> {
+  return Server.start((port, directory) => {
+    const file = join(directory, 'pgbouncer.ini');
+    const lines = [
+      '[databases]',
+      `postgres = host=${HOST} port=${server.port} user=app password=${PASSWORD}`,
+      '[pgbouncer]',
+      `listen_addr = ${HOST}`,
+      `listen_port = ${port}`,
+      'unix_socket_dir =',
+      'auth_type = any',
+      'pool_mode = transaction',
+      'default_pool_size = 1',
+      'server_login_retry = 1',
+    ];
+    writeFileSync(file, `${lines.join('\n')}\n`);
+    return [...withoutRoot(directory), join(INSTALLED, 'debian/usr/sbin/pgbouncer'), file];
   });
 }
 
 /** `alsoAt`: an address at which nodes in network namespaces reach it. */
-export function startRedis(alsoAt: readonly string[] = []): Promise<Server> {
+export function startRedis(alsoAt: readonly string[] = [], options: readonly string[] = []): Promise<Server> {
   return Server.start((port, directory) => [
     join(INSTALLED, 'debian/usr/bin/redis-server'),
     ...['--bind', HOST, ...alsoAt, '--port', String(port), '--requirepass', PASSWORD],
     ...['--dir', directory, '--save', '', '--appendonly', 'yes', '--appendfsync', 'no'],
+    ...['--masterauth', PASSWORD, '--repl-diskless-sync-delay', '0', '--unixsocket', join(directory, 'socket')],
+    ...options,
   ]);
 }
 
@@ -93,14 +134,14 @@ export function startNats(): Promise<Server> {
   return Server.start((port, directory) => [program, '-a', HOST, '-p', String(port), '-js', '-sd', directory]);
 }
 
-/** One broker, which is its own controller. */
-export function startKafka(): Promise<Server> {
-  return Server.start(async (port, directory) => {
-    const controller = `${HOST}:${await freePort()}`;
+/** The first broker is also the controller, at `controllerPort`. */
+export function startKafka(id: number, controllerPort: number): Promise<Server> {
+  return Server.start((port, directory) => {
+    const controller = `${HOST}:${controllerPort}`;
     const settings = {
-      'process.roles': 'broker,controller',
-      'node.id': 1,
-      listeners: `SASL_PLAINTEXT://${HOST}:${port},CONTROLLER://${controller}`,
+      'process.roles': id === 1 ? 'broker,controller' : 'broker',
+      'node.id': id,
+      listeners: `SASL_PLAINTEXT://${HOST}:${port}${id === 1 ? `,CONTROLLER://${controller}` : ''}`,
       'inter.broker.listener.name': 'SASL_PLAINTEXT',
       'sasl.enabled.mechanisms': 'PLAIN',
       'sasl.mechanism.inter.broker.protocol': 'PLAIN',

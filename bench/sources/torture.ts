@@ -1,4 +1,4 @@
-/** `npm run torture:sources`: each source, read through kills, a join, a drain, a pause and restarts. */
+/** `npm run torture:sources`: each source, read through kills, a join, a drain, a pause, a failover and restarts. */
 import { Command } from 'commander';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
 import { runFaults } from './faults.js';

@@ -2,16 +2,8 @@
 import { suggestion } from '../wire/nearest.js';
 import { OptionError } from './options.js';
 import type { SourceOptions } from './source.js';
+import { parseSourceUrl } from './source-url.js';
 
-/** The key that says what to read, by the scheme of the URL. */
-const KEY_OF_SCHEME: ReadonlyMap<string, string> = new Map([
-  ['postgres:', 'table'],
-  ['postgresql:', 'table'],
-  ['redis:', 'stream'],
-  ['rediss:', 'stream'],
-  ['kafka:', 'topic'],
-  ['kafkas:', 'topic'],
-]);
 const NAME = /^[\w.-]{1,48}$/;
 const CHANNEL_TEMPLATE = /^(?:[^{}\p{Cc}]|\{[^{}\p{Cc}]+\}){1,255}$/u;
 
@@ -36,9 +28,12 @@ export function checkSources(sources: readonly SourceOptions[]): void {
 function problemOf(source: Readonly<Record<string, unknown>>): string | null {
   const { channel, url, read } = source;
   if (typeof read !== 'function') {
-    const key = typeof url === 'string' && URL.canParse(url) ? KEY_OF_SCHEME.get(new URL(url).protocol) : undefined;
-    if (key === undefined)
-      return 'url must be a postgres://, redis:// or kafka:// URL, with special characters in its password percent-encoded';
+    let key: string;
+    try {
+      key = parseSourceUrl(url).key;
+    } catch (error) {
+      return (error as Error).message;
+    }
     if (typeof source[key] !== 'string' || source[key] === '') return `${key} must say which ${key} to read`;
     const keys = ['name', 'channel', 'url', key];
     const unknown = Object.keys(source).find((given) => !keys.includes(given));

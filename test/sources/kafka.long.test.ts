@@ -1,6 +1,10 @@
 /** A topic in a real Kafka. */
+import { cp, rename, rm } from 'node:fs/promises';
+import { freePort } from '../../bench/harness/servers.js';
 import { KAFKA_PARTITIONS, QUEUES } from '../../bench/sources/queues.js';
-import { orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
+import type { SourceOptions } from '../../lib/index.js';
+import { numbers, orders, Reading, shareQueue, testAsEverySource, testWithServers } from './reading.js';
+import { Relay } from './relay.js';
 
 const queue = shareQueue(QUEUES.kafka);
 
@@ -64,5 +68,79 @@ testWithServers(
     t.regex((await reading.statusWhen(({ losses }) => losses === 2)).error!, /topic was replaced/);
   },
 );
+
+testWithServers('a key that is not UTF-8 names no channel', async (t) => {
+  const reading = await Reading.start(t, { ...(await queue().create('latin')), channel: 'to:{key}' });
+  const record = (key: string) => ({
+    topic: 'latin',
+    partition: 0,
+    key: Buffer.from(key, 'latin1'),
+    value: Buffer.from('{"n":1}'),
+  });
+  await queue().producer.send({ messages: ['Müller', 'Möller', '0'].map(record) });
+  await reading.upTo(1);
+  t.regex((await reading.statusWhen(({ skipped }) => skipped === 2)).error!, /key has bytes that are not UTF-8/);
+});
+
+testWithServers(
+  'a broker that fetches by name is read, and a list of brokers may begin with one that is down',
+  async (t) => {
+    const [FETCH, VERSION_BY_NAME] = [1, 12];
+    // the answer to ApiVersions lists each request with its lowest and highest version
+    const range = Buffer.of(0, FETCH, 0, 4, 0);
+    let isLowered = false;
+    const relay = await Relay.start(t, queue().server.port, (bytes) => {
+      const at = isLowered ? -1 : bytes.indexOf(range);
+      if (at >= 0) bytes[at + range.length] = VERSION_BY_NAME;
+      isLowered ||= at >= 0;
+    });
+    const url = relay.inPlaceOf(queue().url).replace('@', `@127.0.0.1:${await freePort()},`);
+    const reading = await Reading.start(t, { ...(await queue().create('older')), url });
+    await queue().write('older', orders(1));
+    t.deepEqual(await reading.upTo(1), [1]);
+    t.true(isLowered);
+  },
+);
+
+testWithServers(
+  'when the broker of the URL stops, the others are read, also beside a partition without a leader',
+  async (t) => {
+    const source = await queue().create('moved');
+    const readings: Reading[] = [];
+    await queue().failOver('moved', async (url) => {
+      const assignments = [[1], [2]].map((brokers, partition) => ({ partition, brokers }));
+      await queue().admin.createTopics({ topics: ['halved'], assignments });
+      for (const topic of ['moved', 'halved'])
+        readings.push(await Reading.start(t, { ...source, topic, url } as SourceOptions));
+      await queue().write('moved', orders(1));
+      await readings[0]!.upTo(1);
+      await readings[1]!.statusWhen(({ state }) => state === 'running');
+    });
+    await queue().write('moved', orders(2));
+    t.deepEqual(await readings[0]!.upTo(2), [1, 2]);
+    await readings[1]!.error(/partition 1 has no leader/, 'running');
+    await queue().admin.deleteTopics({ topics: ['halved'] });
+  },
+);
+
+testWithServers('a log that was cut back and has grown past the position is read from where it forked', async (t) => {
+  const reading = await Reading.start(t, await queue().create('forked'), { flags: ['--history', '400'] });
+  const { server } = queue();
+  const [log, saved] = [`${server.directory}/data/forked-0`, `${server.directory}/saved`];
+  await queue().write('forked', orders(...numbers(0, 300)));
+  await cp(log, saved, { recursive: true });
+  await queue().write('forked', orders(...numbers(300, 601)));
+  await reading.upTo(600);
+  await reading.whileStopped(async () => {
+    await server.kill();
+    await rm(log, { recursive: true });
+    await rename(saved, log);
+    await server.start();
+    await queue().connect();
+    await queue().write('forked', orders(...numbers(601, 950)));
+  });
+  t.deepEqual(await reading.upTo(949), numbers(0, 950));
+  t.regex((await reading.statusWhen(({ losses }) => losses === 1)).error!, /read on after the offset 299;/);
+});
 
 testAsEverySource(queue);

@@ -9,6 +9,7 @@ import { LoopbackNetwork } from '../../bench/torture/harness/network.js';
 import { connect } from '../../lib/client/index.js';
 import type { SourceOptions } from '../../lib/index.js';
 import type { SourceStatus } from '../../lib/node/sources/status.js';
+import { buildRelease, isInCheckout, RELEASES } from '../compat/releases.js';
 import { testsThatNeed } from '../needs.js';
 
 const PATIENCE_MS = 40_000;
@@ -17,6 +18,13 @@ export const testWithServers = testsThatNeed(ARE_INSTALLED, HOW_TO_INSTALL);
 
 /** Orders for the channel `to:0`. */
 export const orders = (...numbers: number[]): Order[] => numbers.map((n) => ({ to: 0, n }));
+
+export const numbers = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);
+
+/** The first release with sources. */
+const RC_2 = RELEASES.find(({ version }) => version === '1.0.0-rc.2')!;
+/** Without history, a channel does not recognise a message that is repeated. */
+export const NO_HISTORY = { flags: ['--channels', '{"to:*":{"history":0}}'] };
 
 /** Starts the server once for all tests of a file. The returned function gives it. */
 export function shareQueue<Q extends TestedQueue>(open: () => Promise<Q>): () => Q {
@@ -32,14 +40,20 @@ export class Reading {
   readonly received: Order[] = [];
   readonly #cluster: TortureCluster;
 
-  static async start(t: ExecutionContext, source: SourceOptions): Promise<Reading> {
-    const options = ['--sources', JSON.stringify([source]), '--port', String(await freePort())];
+  /** `release`: the folder of the release that runs until `whileStopped`. */
+  static async start(
+    t: ExecutionContext,
+    source: SourceOptions,
+    { flags = [], release }: { flags?: readonly string[]; release?: string } = {},
+  ): Promise<Reading> {
+    const options = ['--sources', JSON.stringify([source]), '--port', String(await freePort()), ...flags];
     const cluster = new TortureCluster({ network: new LoopbackNetwork(), options, onDisk: true });
     t.teardown(() => cluster.close());
-    const client = connect((await cluster.start('n1')).url);
+    const client = connect((await cluster.start('n1', [], release)).url);
     t.teardown(() => client.close());
     const reading = new Reading(cluster);
     client.subscribe<Order>('to:0', { after: 'start' }).on('message', ({ data }) => reading.received.push(data));
+    await new Promise((resolve) => client.on('subscribed', resolve));
     return reading;
   }
 
@@ -76,6 +90,11 @@ export class Reading {
     return until('the status', PATIENCE_MS, find, () => JSON.stringify(all));
   }
 
+  /** Resolves with the error of the status, once it matches. */
+  async error(pattern: RegExp, wanted: SourceStatus['state'] = 'retrying'): Promise<string> {
+    return (await this.statusWhen(({ state, error }) => state === wanted && pattern.test(error ?? ''))).error!;
+  }
+
   async whileStopped(act: () => Promise<unknown>): Promise<void> {
     await this.#cluster.node('n1').kill();
     await act();
@@ -96,7 +115,37 @@ export function testAsEverySource(queue: () => TestedQueue): void {
   });
 
   testWithServers(
-    '100,000 entries arrive once and in order through kills, a join, a drain, a pause and restarts',
+    'nothing is skipped for a field that no entry has, and a parameter that is ignored is named',
+    async (t) => {
+      const source = (await queue().create('misspelled')) as SourceOptions & { url: string };
+      await queue().write('misspelled', orders(...numbers(0, 50)));
+      const reading = await Reading.start(t, { ...source, url: `${source.url}?pool=5`, channel: 'to:{txt}' });
+      await reading.error(/needs \{txt\}/);
+      t.like(await reading.statusWhen(() => true), { skipped: 0 });
+      t.regex(reading.log, /the parameter pool of the URL is ignored/);
+      await queue().write('misspelled', [{ to: 0, n: 50, txt: 0 } as Order]);
+      t.deepEqual(await reading.upTo(50), [50]);
+      await reading.statusWhen(({ skipped }) => skipped === 50);
+    },
+  );
+
+  testsThatNeed(ARE_INSTALLED && isInCheckout(RC_2), `${HOW_TO_INSTALL}, in a full clone`)(
+    'a position of 1.0.0-rc.2 is continued',
+    async (t) => {
+      const reading = await Reading.start(t, await queue().create('upgraded'), { release: await buildRelease(RC_2) });
+      // the channel would drop a repeated message, but an entry that is skipped again is counted again
+      await queue().write('upgraded', [...orders(1), { to: 0, n: 0, text: 'x'.repeat(70_000) }, ...orders(2)]);
+      await reading.upTo(2);
+      await reading.whileStopped(() => queue().write('upgraded', orders(3)));
+      await reading.upTo(3);
+      await reading.whileStopped(() => queue().write('upgraded', orders(4)));
+      t.deepEqual(await reading.upTo(4), [1, 2, 3, 4]);
+      t.like(await reading.statusWhen(({ lag }) => lag === 0), { skipped: 1, losses: 0 });
+    },
+  );
+
+  testWithServers(
+    '100,000 entries arrive once and in order through kills, a join, a drain, a pause, a failover and restarts',
     async (t) => {
       t.timeout(300_000);
       const outcome = await runFaults(queue(), 100_000, t.log);

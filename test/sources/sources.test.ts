@@ -237,6 +237,9 @@ test('a mistake in the option is named, and the URL is never shown', async (t) =
     [[null], /no\. 1: name must/],
     [[good, good], /a: another source has the same name/],
     [[{ ...good, url: 'amqp://:hunter2@queue' }], /a: url must be/],
+    [[{ ...good, url: 'redis://app:hunter2/x@queue' }], /a: url has a password with \//],
+    [[{ ...good, url: 'redis://:hunter2@queue:99999' }], /a: url must have its host as/],
+    [[{ ...good, url: 'redis://:hunter2@queue?db=three' }], /a: url must have the number of a database/],
     [[{ ...good, url: 'postgres://:hunter2@db' }], /a: table must/],
     [[{ ...good, chanel: 'c' }], /a: unknown option chanel.*channel/],
     [[{ ...good, channel: 'c:{to' }], /a: channel must/],
@@ -248,11 +251,16 @@ test('a mistake in the option is named, and the URL is never shown', async (t) =
 });
 
 test('an error shows its causes, but not the password in any spelling', (t) => {
+  const source = (url: string): SourceOptions => ({ name: 'a', channel: 'c', table: 't', url });
   const cause = new AggregateError([new Error('refused a/b, a%2Fb and c d')]);
-  const text = describeFailure(new Error('Login failed.', { cause }), 'postgres://app:a%2Fb@db?password=c+d');
+  const text = describeFailure(new Error('Login failed.', { cause }), source('postgres://app:a%2Fb@db?password=c+d'));
   t.is(text, 'Login failed: refused ***, *** and ***');
+  // stars in the place of a known word would show that it is the password
+  const refusal = 'password authentication failed for user "postgres"';
+  for (const password of ['postgres', 'password', 'auth'])
+    t.is(describeFailure(new Error(refusal), source(`postgres://postgres:${password}@db`)), refusal);
   // an app's own source may have any field
-  t.is(describeFailure(new Error('down'), '127.0.0.1:4222'), 'down');
+  t.is(describeFailure(new Error('down'), { ...new List().source(), url: '127.0.0.1:4222' }), 'down');
 });
 
 test('a node without sources lists none, and loads nothing of them', async (t) => {

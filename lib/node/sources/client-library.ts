@@ -1,9 +1,6 @@
 /** Loads the client library of a source. These are optional peer dependencies, which the user has to install. */
 import { OptionError } from '../../config/options.js';
 
-/** A source that does not answer within this time is connected again. */
-export const ANSWER_TIMEOUT_MS = 10_000;
-
 /** `wanted`: the package and its versions, as `npm install` takes them. @throws OptionError if it is not installed */
 export async function loadLibrary<T>(queue: string, wanted: string, load: () => Promise<T>): Promise<T> {
   try {

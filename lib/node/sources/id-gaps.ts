@@ -24,3 +24,13 @@ export function withId({ last, gaps }: ReadIds, id: string): ReadIds {
 function between(from: bigint, to: bigint): IdGap[] {
   return from <= to ? [[String(from), String(to)]] : [];
 }
+
+export function isWithin([from, to]: IdGap, gaps: readonly IdGap[]): boolean {
+  return gaps.some(([low, high]) => BigInt(low) <= BigInt(from) && BigInt(to) <= BigInt(high));
+}
+
+/** Returns all but the `count` widest gaps. */
+export function withoutWidest(gaps: readonly IdGap[], count: number): IdGap[] {
+  const width = ([from, to]: IdGap): number => Number(BigInt(to) - BigInt(from));
+  return gaps.toSorted((a, b) => width(b) - width(a)).slice(count);
+}

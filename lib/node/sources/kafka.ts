@@ -1,182 +1,197 @@
 /** Reads the committed records of a Kafka topic. It joins no consumer group, because the cluster keeps the offsets. */
-import { readFile } from 'node:fs/promises';
-import { unescape as unescapeText } from 'node:querystring';
-import type { ClusterTopicMetadata, Consumer, fetchV17, KafkaRecord, SASLOptions } from '@platformatic/kafka';
-import type { SourceBatch, SourceEntry } from '../../config/source.js';
-import { ANSWER_TIMEOUT_MS, libraryError, loadLibrary } from './client-library.js';
-import type { Source } from './read-ahead.js';
+import type { KafkaRecord } from '@platformatic/kafka';
+import type { SourceEntry } from '../../config/source.js';
+import type { QueueSettings } from './connection.js';
+import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
+import { type Fetched, kafkaConnector, type TopicConnection, type TopicPartition } from './kafka-connection.js';
+import { endOf, PartitionLog, type PartitionPosition, printOfRecord, recordsOf } from './kafka-history.js';
+import { MARKS_BYTES_MAX, Marks } from './marks.js';
+import { PageSize } from './page-size.js';
+import type { QueueBatch, Source } from './read-ahead.js';
 
+/** What is stored of `Progress`. The positions of 1.0.0-rc.2 have only the first two fields. */
 interface TopicPosition {
-  /** A topic that is created again has another id. */
   readonly topicId: string;
-  /** The next offset of each partition. */
   readonly offsets: readonly number[];
+  readonly epoch?: number;
+  readonly marks?: readonly string[];
 }
 
-type Fetched = readonly fetchV17.FetchResponsePartition[];
+interface Progress {
+  /** A topic that is created again has another id. */
+  readonly topicId: string;
+  /** How often a partition has forked. It keeps the ids of the messages apart. */
+  readonly epoch: number;
+  readonly partitions: readonly PartitionPosition[];
+}
 
-const PACKAGE = '@platformatic/kafka';
-/** Version 1.35, which npm chooses on Node 20, delivers the records of aborted transactions. */
-const WANTED = `${PACKAGE}@^2.15`;
-const DEFAULT_PORT = '9092';
-const READ_COMMITTED = 1;
-const EARLIEST = -2n;
-const IS_CONTROL_BATCH = 0x20;
-const FETCH_WAIT_MS = 500;
-const FETCH_BYTES = 512 * 1024;
-/** New partitions and leaders are looked for this often. */
-const METADATA_AGE_MS = 1_000;
+/** A fetch asks for this many bytes for each entry of the page size. */
+const BYTES_PER_ENTRY = 1_024;
+/** The partitions share this much of the position for their marks. */
+const ALL_MARKS_BYTES = 9_000;
+/** With more partitions, not even one mark of each fits into the position. */
+const MARKED_PARTITIONS_MAX = 250;
 
-export async function topicReader(url: string, topic: string): Promise<Source['read']> {
-  const { Consumer } = await loadLibrary('Kafka', WANTED, loadKafka);
-  const { protocol, hostname, port, username, password, searchParams } = new URL(url);
-  const mechanism = (searchParams.get('mechanism') ?? 'PLAIN').toUpperCase() as SASLOptions['mechanism'];
+export async function topicReader(topic: string, settings: QueueSettings): Promise<Source['read']> {
+  const connect = await kafkaConnector(topic, settings);
+  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(settings.channel)];
   return async function* (saved, signal) {
-    const consumer = new Consumer({
-      clientId: 'halod',
-      // the library demands a name, but the group is never joined
-      groupId: 'halod',
-      bootstrapBrokers: [{ host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || DEFAULT_PORT) }],
-      connectTimeout: ANSWER_TIMEOUT_MS,
-      requestTimeout: ANSWER_TIMEOUT_MS,
-      metadataMaxAge: METADATA_AGE_MS,
-      autocreateTopics: false,
-      retries: 0,
-      ...(protocol === 'kafkas:' && { tls: {}, tlsServerName: true }),
-      ...(username !== '' && {
-        sasl: { mechanism, username: unescapeText(username), password: unescapeText(password) },
-      }),
-    });
-    // the next request fails too
-    consumer.on('error', () => undefined);
-    const close = (): void => void consumer.close(true).catch(() => undefined);
-    signal.addEventListener('abort', close);
-    try {
-      yield* new TopicReader(consumer, topic, saved as TopicPosition | undefined).batches();
-    } finally {
-      close();
-    }
+    const progress = progressOf(saved as TopicPosition | undefined);
+    const reader = new TopicReader(connect(signal, pageSize.size === 1), progress, pageSize, fieldCheck);
+    for (;;) yield await reader.next();
   };
 }
 
-async function loadKafka(): Promise<typeof import('@platformatic/kafka')> {
-  if (isBelow(process.versions.node, 22, 22))
-    throw libraryError('Kafka', WANTED, `needs Node 22.22 or later, not ${process.versions.node}`);
-  const manifest = new URL('../package.json', import.meta.resolve(PACKAGE));
-  const { version } = JSON.parse(await readFile(manifest, 'utf8')) as { version: string };
-  if (isBelow(version, 2, 15))
-    throw libraryError('Kafka', WANTED, `is not safe with ${PACKAGE} ${version}, which may deliver aborted records`);
-  return import('@platformatic/kafka');
+function progressOf(saved: TopicPosition | undefined): Progress {
+  if (saved?.topicId === undefined) return { topicId: '', epoch: 0, partitions: [] };
+  const { topicId, offsets, epoch = 0, marks } = saved;
+  const partitions = offsets.map((offset, i) => ({ offset, marks: Marks.from(marks?.[i] ?? String(offset)) }));
+  return { topicId, epoch, partitions };
 }
 
-function isBelow(version: string, majorMin: number, minorMin: number): boolean {
-  const [major, minor] = version.split('.').map(Number);
-  return major! < majorMin || (major === majorMin && minor! < minorMin);
+function positionOf({ topicId, epoch, partitions }: Progress): TopicPosition {
+  const position = { topicId, offsets: partitions.map(({ offset }) => offset), epoch };
+  if (partitions.length > MARKED_PARTITIONS_MAX) return position;
+  const bytesMax = Math.min(MARKS_BYTES_MAX, ALL_MARKS_BYTES / partitions.length);
+  return { ...position, marks: partitions.map(({ marks }) => marks.toText(bytesMax)) };
 }
 
 class TopicReader {
-  readonly #consumer: Consumer;
-  readonly #topic: string;
-  #position: TopicPosition;
+  readonly #connection: TopicConnection;
+  readonly #pageSize: PageSize;
+  readonly #fieldCheck: FieldCheck;
+  #progress: Progress;
+  /** Of each partition, the leader epoch in which its history was checked. */
+  readonly #checked = new Map<number, number>();
   /** Of each partition, the offset at which its first open transaction begins, or else its end. */
   readonly #ends = new Map<number, number>();
-  /** The request that each broker is answering, and the partitions that it is about. */
-  readonly #fetches = new Map<number, { partitions: number[]; answer: Promise<readonly [broker: number, Fetched]> }>();
+  /** The request that each broker is answering. */
+  readonly #fetches = new Map<number, Promise<readonly [broker: number, Fetched[]]>>();
 
-  constructor(consumer: Consumer, topic: string, saved: TopicPosition | undefined) {
-    this.#consumer = consumer;
-    this.#topic = topic;
-    this.#position = saved?.topicId === undefined ? { topicId: '', offsets: [] } : saved;
+  constructor(connection: TopicConnection, progress: Progress, pageSize: PageSize, fieldCheck: FieldCheck) {
+    this.#connection = connection;
+    this.#progress = progress;
+    this.#pageSize = pageSize;
+    this.#fieldCheck = fieldCheck;
   }
 
-  async *batches(): AsyncGenerator<SourceBatch<TopicPosition>> {
-    for (let known = ''; ; ) {
-      const metadata = (await this.#consumer.metadata({ topics: [this.#topic] })).topics.get(this.#topic)!;
-      if (known !== `${metadata.id} ${metadata.partitionsCount}`) yield await this.#checkOffsets(metadata.id);
-      known = `${metadata.id} ${metadata.partitionsCount}`;
-      this.#askIdleBrokers(metadata);
-      const [broker, partitions] = await Promise.race(Array.from(this.#fetches.values(), ({ answer }) => answer));
-      this.#fetches.delete(broker);
-      const before = this.#position;
-      const entries = partitions.flatMap((partition) => this.#entriesOf(partition));
-      yield { entries, lag: this.#lag, ...(this.#position !== before && { position: this.#position }) };
-    }
-  }
-
-  get #lag(): number {
-    return this.#position.offsets.reduce((sum, offset, i) => sum + Math.max(0, (this.#ends.get(i) ?? 0) - offset), 0);
+  /** It resolves only after a fetch has succeeded, because no other answer shows that records can arrive. */
+  async next(): Promise<QueueBatch<TopicPosition>> {
+    const before = this.#progress;
+    const all = await this.#connection.partitions();
+    const led = all.filter(({ leader }) => leader >= 0);
+    const unled = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
+    const noLeader = unled.length > 0 ? `partition ${unled.slice(0, 10).join(', ')} has no leader` : undefined;
+    const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === '';
+    if (led.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
+    const lost = isSameTopic ? await this.#checkPartitions(all) : await this.#checkReplaced(all);
+    this.#askIdleBrokers(led);
+    const [broker, fetched] = await Promise.race(this.#fetches.values());
+    this.#fetches.delete(broker);
+    const entries = fetched.flatMap((partition) => this.#entriesOf(partition));
+    await this.#fieldCheck.check(entries, () => this.#readNewest(led));
+    const lag = this.#progress.partitions.reduce(
+      (sum, { offset }, i) => sum + Math.max(0, (this.#ends.get(i) ?? 0) - offset),
+      0,
+    );
+    const tooMany = `cannot check more than ${MARKED_PARTITIONS_MAX} partitions for a log that was cut back and has grown again`;
+    const caveat = noLeader ?? (all.length > MARKED_PARTITIONS_MAX ? tooMany : undefined);
+    return { entries, lag, lost, caveat, ...(this.#progress !== before && { position: positionOf(this.#progress) }) };
   }
 
   /**
-   * Begins new partitions at their first record, and reports offsets that Kafka no longer has. A fetch of such an offset fails,
-   * so the next attempt comes here too.
+   * Checks the partitions that are new or have a new leader. A fetch of an offset that Kafka no longer has fails, so the next
+   * attempt comes here too. Returns a report of what was lost.
    */
-  async #checkOffsets(topicId: string): Promise<SourceBatch<TopicPosition>> {
-    const list = async (options: object): Promise<number[]> =>
-      (await this.#consumer.listOffsets({ topics: [this.#topic], ...options })).get(this.#topic)!.map(Number);
-    const starts = await list({ timestamp: EARLIEST });
-    const ends = await list({ isolationLevel: 0 });
-    const isSameTopic = this.#position.topicId === topicId;
-    const losses =
-      isSameTopic || this.#position.topicId === '' ? [] : ['the topic was replaced; its unread records are gone'];
-    const offsets = starts.map((start, partition) => {
-      const offset = isSameTopic ? (this.#position.offsets[partition] ?? 0) : start;
-      const end = ends[partition] ?? offset;
-      if (offset < start) losses.push(`partition ${partition} dropped the unread offsets ${offset} to ${start - 1}`);
-      if (offset > end) losses.push(`partition ${partition} was cut back from offset ${offset} to ${end}`);
-      this.#ends.set(partition, end);
-      return Math.min(Math.max(offset, start), end);
-    });
+  async #checkPartitions(all: readonly TopicPartition[]): Promise<string | undefined> {
+    const due = all.filter(({ index, leader, leaderEpoch }) => leader >= 0 && this.#checked.get(index) !== leaderEpoch);
+    if (due.length === 0) return undefined;
+    let { epoch } = this.#progress;
     // a broker whose metadata is behind may not list the newest partitions
-    if (isSameTopic) offsets.push(...this.#position.offsets.slice(offsets.length));
-    else this.#fetches.clear();
-    this.#position = { topicId, offsets };
-    return { entries: [], position: this.#position, lag: this.#lag, lost: losses.join('; ') || undefined };
+    const partitions = [...this.#progress.partitions];
+    while (partitions.length < all.length) partitions.push({ offset: 0, marks: Marks.empty() });
+    const losses: string[] = [];
+    for (const [{ index, leaderEpoch }, log] of await this.#logsOf(due)) {
+      const { offset, marks, lost, hasForked } = await log.check(partitions[index]!);
+      partitions[index] = { offset, marks };
+      if (this.#progress.topicId !== '') losses.push(...lost);
+      if (hasForked) epoch++;
+      this.#checked.set(index, leaderEpoch);
+    }
+    this.#progress = { topicId: all[0]!.topicId, epoch, partitions };
+    return losses.join('; ') || undefined;
+  }
+
+  async #checkReplaced(all: readonly TopicPartition[]): Promise<string> {
+    const partitions: PartitionPosition[] = [];
+    for (const [{ index, leaderEpoch }, log] of await this.#logsOf(all)) {
+      partitions.push(await log.checkReplaced(this.#progress.partitions[index] ?? { offset: 0, marks: Marks.empty() }));
+      this.#checked.set(index, leaderEpoch);
+    }
+    this.#progress = { topicId: all[0]!.topicId, epoch: 0, partitions };
+    return 'the topic was replaced; its unread records are gone';
+  }
+
+  /** Gives up the open fetches, because a broker answers one at a time. */
+  async #logsOf(partitions: readonly TopicPartition[]): Promise<(readonly [TopicPartition, PartitionLog])[]> {
+    await Promise.allSettled(this.#fetches.values());
+    this.#fetches.clear();
+    const { starts, ends } = await this.#connection.bounds(partitions);
+    return partitions.map((partition) => {
+      const { index } = partition;
+      this.#ends.set(index, ends[index]!);
+      return [partition, new PartitionLog(this.#connection, partition, starts[index]!, ends[index]!)];
+    });
+  }
+
+  async #readNewest(partitions: readonly TopicPartition[]): Promise<Content[]> {
+    const records: KafkaRecord[] = [];
+    for (const [, log] of await this.#logsOf(partitions))
+      records.push(...(await log.newestBatches(Math.ceil(SAMPLE_ENTRIES / partitions.length))).flatMap(recordsOf));
+    return records.map((record) => ({ json: record.value ?? 'null', fields: fieldsOf(record) }));
   }
 
   /** Each broker has a request of its own, so that one without new records does not hold up the others. */
-  #askIdleBrokers({ id: topicId, partitions: leaders }: ClusterTopicMetadata): void {
-    const { offsets } = this.#position;
-    const busy = new Set([...this.#fetches.values()].flatMap(({ partitions }) => partitions));
-    for (const node of new Set(leaders.map(({ leader }) => leader))) {
-      const partitions = [...offsets.keys()].filter((i) => leaders[i]?.leader === node && !busy.has(i));
-      if (this.#fetches.has(node) || partitions.length === 0) continue;
-      const wanted = partitions.map((partition) => ({
-        partition,
-        fetchOffset: BigInt(offsets[partition]!),
-        partitionMaxBytes: FETCH_BYTES,
-        currentLeaderEpoch: -1,
-        lastFetchedEpoch: -1,
-      }));
-      const limits = { minBytes: 1, maxBytes: FETCH_BYTES, maxWaitTime: FETCH_WAIT_MS, isolationLevel: READ_COMMITTED };
-      const answer = this.#consumer
-        .fetch({ node, topics: [{ topicId, partitions: wanted }], ...limits })
-        .then(({ responses }) => [node, responses.flatMap((response) => response.partitions)] as const);
-      this.#fetches.set(node, { partitions, answer });
+  #askIdleBrokers(partitions: readonly TopicPartition[]): void {
+    for (const broker of new Set(partitions.map(({ leader }) => leader))) {
+      if (this.#fetches.has(broker)) continue;
+      const wanted = partitions
+        .filter(({ leader }) => leader === broker)
+        .map((partition) => ({ partition, offset: this.#progress.partitions[partition.index]!.offset }));
+      const fetch = (size: number) => this.#connection.fetch(wanted, size * BYTES_PER_ENTRY, 'read');
+      const answer = this.#pageSize.read(fetch, () => true).then((fetched) => [broker, fetched] as const);
+      this.#fetches.set(broker, answer);
     }
   }
 
-  /** Kafka returns whole batches, so they may begin before the position. The library has emptied those that were aborted. */
-  #entriesOf({ partitionIndex: partition, records, lastStableOffset }: Fetched[number]): SourceEntry<TopicPosition>[] {
-    const before = this.#position;
-    const entries: SourceEntry<TopicPosition>[] = [];
-    let next = before.offsets[partition]!;
+  /** Kafka returns whole batches, so they may begin before the position. */
+  #entriesOf({ partitionIndex: index, records, lastStableOffset }: Fetched): RecordEntry[] {
+    const before = this.#progress;
+    const entries: RecordEntry[] = [];
+    let { offset: next, marks } = before.partitions[index]!;
     for (const batch of records ?? []) {
-      const first = Number(batch.firstOffset);
-      for (const record of batch.attributes & IS_CONTROL_BATCH ? [] : batch.records) {
-        const offset = first + record.offsetDelta;
-        if (offset >= next) entries.push(new RecordEntry(record, before, partition, offset));
+      if (endOf(batch) <= next) continue;
+      for (const record of recordsOf(batch)) {
+        const offset = Number(batch.firstOffset) + record.offsetDelta;
+        if (offset < next) continue;
+        marks = marks.with(String(offset), printOfRecord(batch, record));
+        entries.push(new RecordEntry(record, before, index, { offset: offset + 1, marks }));
       }
-      next = Math.max(next, first + batch.lastOffsetDelta + 1);
+      next = endOf(batch);
+      if (recordsOf(batch).length === 0) marks = marks.with(String(next - 1), printOfRecord(batch));
     }
-    this.#ends.set(partition, Number(lastStableOffset));
-    if (next > before.offsets[partition]!) this.#position = movedTo(before, partition, next);
+    this.#ends.set(index, Number(lastStableOffset));
+    if (next > before.partitions[index]!.offset) this.#progress = movedTo(before, index, { offset: next, marks });
     return entries;
   }
 }
 
-function movedTo({ topicId, offsets }: TopicPosition, partition: number, offset: number): TopicPosition {
-  return { topicId, offsets: offsets.with(partition, offset) };
+function movedTo(progress: Progress, index: number, position: PartitionPosition): Progress {
+  return { ...progress, partitions: progress.partitions.with(index, position) };
+}
+
+function fieldsOf({ key, headers }: KafkaRecord): Record<string, Buffer | null> {
+  return { ...Object.fromEntries(headers.map(([name, value]) => [String(name), value])), key };
 }
 
 /** Its position and fields are computed only when they are needed. */
@@ -184,28 +199,25 @@ class RecordEntry implements SourceEntry<TopicPosition> {
   readonly id: string;
   readonly json: Uint8Array | string;
   readonly #record: KafkaRecord;
-  readonly #before: TopicPosition;
-  readonly #partition: number;
-  readonly #offset: number;
+  readonly #before: Progress;
+  readonly #index: number;
+  readonly #after: PartitionPosition;
 
-  constructor(record: KafkaRecord, before: TopicPosition, partition: number, offset: number) {
-    this.id = `${before.topicId.slice(0, 8)}-${partition}-${offset}`;
+  constructor(record: KafkaRecord, before: Progress, index: number, after: PartitionPosition) {
+    const { topicId, epoch } = before;
+    this.id = `${topicId.slice(0, 8)}-${index}-${after.offset - 1}${epoch === 0 ? '' : `.${epoch}`}`;
     this.json = record.value ?? 'null';
     this.#record = record;
     this.#before = before;
-    this.#partition = partition;
-    this.#offset = offset;
+    this.#index = index;
+    this.#after = after;
   }
 
   get position(): TopicPosition {
-    return movedTo(this.#before, this.#partition, this.#offset + 1);
+    return positionOf(movedTo(this.#before, this.#index, this.#after));
   }
 
-  get fields(): Record<string, string | undefined> {
-    const { key, headers } = this.#record;
-    return {
-      ...Object.fromEntries(headers.map(([name, value]) => [String(name), value?.toString()])),
-      key: key?.toString(),
-    };
+  get fields(): Record<string, Buffer | null> {
+    return fieldsOf(this.#record);
   }
 }

@@ -13,6 +13,16 @@ export interface SourceMessage {
   readonly json: string;
 }
 
+/** The data of an entry that the queue cannot send, as its source has found out. */
+export class Unreadable extends Uint8Array {
+  readonly why: string;
+
+  constructor(why: string) {
+    super();
+    this.why = why;
+  }
+}
+
 const FIELD = /\{([^{}]+)\}/g;
 const UTF_8 = new TextDecoder('utf-8', { fatal: true });
 
@@ -40,17 +50,19 @@ export function messageOf(sourceName: string, template: Template, entry: SourceE
   return { channel, id, json };
 }
 
-/** Whether the text is a JSON object with this field. */
-export function hasField(json: string, name: string): boolean {
+/** Undefined if the entry cannot be a message for another reason. */
+export function hasField(entry: Pick<SourceEntry, 'json' | 'fields'>, name: string): boolean | undefined {
+  if (Object.hasOwn(entry.fields ?? {}, name)) return true;
   try {
-    return ownValue(JSON.parse(json), name) !== undefined;
+    return ownValue(JSON.parse(readJson(entry.json)), name) !== undefined;
   } catch {
-    return false;
+    return undefined;
   }
 }
 
 function readJson(given: string | Uint8Array): string {
   if (typeof given !== 'string' && !(given instanceof Uint8Array)) throw new Error('json must be a string or bytes');
+  if (given instanceof Unreadable) throw new Error(given.why);
   checkSize(given);
   if (typeof given !== 'string' && !isUtf8(given)) throw new Error('it has bytes that are not UTF-8');
   try {
@@ -61,7 +73,12 @@ function readJson(given: string | Uint8Array): string {
 }
 
 function fieldOf(name: string, { fields }: SourceEntry, json: string): string {
-  const value = ownValue(fields, name) ?? fieldOfJson(name, json);
+  let value = ownValue(fields, name) ?? fieldOfJson(name, json);
+  if (Buffer.isBuffer(value)) {
+    // as text, different invalid bytes would name the same channel
+    if (!isUtf8(value)) throw new Error(`its field ${name} has bytes that are not UTF-8`);
+    value = value.toString();
+  }
   if (value === undefined || value === null || value === '') throw new Error(`it has no field ${name}`);
   if (typeof value === 'object') throw new Error(`its field ${name} is not a text, a number or a boolean`);
   return String(value);

@@ -1,161 +1,256 @@
-/** The queries with which postgres.ts reads an outbox. Each is a transaction of its own, so they pass through PgBouncer. */
-import type { Client } from 'pg';
-import { suggestion } from '../../wire/nearest.js';
+/** The queries with which postgres.ts reads an outbox. */
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
+import { type Content, SAMPLE_ENTRIES } from './field-check.js';
 import type { ReadIds } from './id-gaps.js';
-import { hasField } from './message.js';
+import { printOf } from './marks.js';
+import { Unreadable } from './message.js';
+import type { PostgresConnection, Row } from './postgres-connection.js';
 
-export interface OutboxRow {
+export interface RowPrints {
+  /** Of the data. */
+  readonly digest: string;
+  /** Of the data, and of the columns that name the channel. */
+  readonly print: string;
+}
+
+export interface OutboxRow extends RowPrints, Required<Content> {
   readonly id: string;
   /** The transaction that wrote it. */
   readonly xmin: string;
-  readonly json: string;
-  readonly digest: string;
-  readonly fields: Readonly<Record<string, string | null>>;
+}
+
+/** From one snapshot. */
+export interface OutboxPage {
+  /** The first rows that were not read. */
+  readonly rows: readonly OutboxRow[];
+  /** It changes when the server restarts or is replaced, and when the sequence does. */
+  readonly life: string;
+  /** 0 if the table is empty. */
+  readonly newestId: bigint;
+  /** The highest row up to the position. */
+  readonly top: Pick<OutboxRow, 'id' | 'xmin'> | undefined;
 }
 
 interface TableFacts {
   /** With its schema, and quoted where SQL needs that. */
   readonly name: string;
-  readonly sequence: string;
+  readonly sequence: string | null;
   readonly columns: readonly string[];
+  readonly is_jsonb: boolean;
+  readonly is_in_order: boolean;
+  readonly is_standby: boolean;
 }
 
-const DESCRIBE = `
-select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
-  pg_is_in_recovery() as is_standby
-from pg_class c
-join pg_namespace n on n.oid = relnamespace
-cross join lateral (
-  select array(select attname::text from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns
-) a
-cross join lateral (
-  select case when 'id' = any(columns) then pg_get_serial_sequence(c.oid::regclass::text, 'id') end as sequence
-) s
-left join pg_sequence on seqrelid = sequence::regclass
-where c.oid = $1::regclass`;
+/** The sequence is the one in the column's default, which the column need not own, or else that of its identity. */
+const describe = (table: string): string => `
+select to_json(facts) from (
+  select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
+    pg_is_in_recovery() as is_standby,
+    exists (select from pg_attribute where attrelid = c.oid and attname = 'data' and atttypid = 'jsonb'::regtype) as is_jsonb
+  from pg_class c
+  join pg_namespace n on n.oid = relnamespace
+  cross join lateral (
+    select array(select attname::text from pg_attribute where attrelid = c.oid and attnum > 0 and not attisdropped) as columns
+  ) a
+  cross join lateral (
+    select case when 'id' = any(columns) then coalesce((
+      select format('%s.%I', s.relnamespace::regnamespace, s.relname)
+      from pg_attribute join pg_attrdef d on adrelid = attrelid and adnum = attnum
+      join pg_depend on classid = 'pg_attrdef'::regclass and objid = d.oid and refclassid = 'pg_class'::regclass
+      join pg_class s on s.oid = refobjid and s.relkind = 'S'
+      where attrelid = c.oid and attname = 'id' and pg_get_expr(adbin, adrelid) ~ '^nextval\\([^()]*\\)$'
+    ), pg_get_serial_sequence(c.oid::regclass::text, 'id')) end as sequence
+  ) s
+  left join pg_sequence on seqrelid = sequence::regclass
+  where c.oid = ${table}::regclass
+) facts`;
 
-const WRITERS = `
-select distinct case when pid is null then 'prepared' else virtualtransaction end as writer
-from pg_locks
-where relation in ($1::regclass, $2::regclass) and mode = 'RowExclusiveLock'
-  and database = (select oid from pg_database where datname = current_database())`;
+/** Whether a policy shows this role all rows, and no other policy restricts that. */
+const seesAllRows = (table: string): string => `
+select coalesce(bool_or(polpermissive and is_open) and bool_and(polpermissive or is_open), false)
+from (
+  select polpermissive, coalesce(pg_get_expr(polqual, polrelid) = 'true', not polpermissive) as is_open from pg_policy
+  where polrelid = ${table}::regclass and polcmd in ('r', '*')
+    and exists (select from unnest(polroles) role where case when role = 0 then true else pg_has_role(role, 'usage') end)
+) policies`;
 
-/** One character more than a message may have is enough to refuse it. */
-const JSON_TEXT = `coalesce(left(data::text, ${PUBLIC_LIMITS.dataBytesMax + 1}), 'null')`;
+const IN_THIS_DATABASE = 'database = (select oid from pg_database where datname = current_database())';
+const ID_MAX = String(2n ** 63n - 1n);
+/** The text of jsonb has a space after each comma and colon, so it may be half again as long as what the app wrote. */
+const JSON_TEXT = `coalesce(left(data::text, ${2 * PUBLIC_LIMITS.dataBytesMax}), 'null')`;
+const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")| /g;
+/** Stored positions have digests, so this must never change. */
+const DIGEST = `hashtextextended(coalesce(left(data::text, 65537), 'null'), 0)`;
 const NO_FIELDS = {};
-const DIGEST = `hashtextextended(${JSON_TEXT}, 0)::text`;
-/** This many of the newest rows are searched for a field that the next rows lack. */
-const SAMPLE_ROWS = 100;
+const LOCK_NOT_AVAILABLE = '55P03';
+/** The class of errors that a value causes, such as bytes that are not valid in UTF-8. */
+const DATA_EXCEPTION = '22';
 
-/** @throws Error if the table cannot be read without missing rows */
-export async function describeTable(client: Client, table: string): Promise<TableFacts> {
-  const [facts] = (await client.query(DESCRIBE, [table])).rows;
-  if (facts.is_standby)
-    throw new Error('the server is a standby, which does not show open transactions; use the primary');
-  if (facts.sequence === null || !facts.columns.includes('data'))
-    throw new Error(`${facts.name} needs the columns id (bigserial or an identity) and data (jsonb, json or text)`);
-  if (!facts.is_in_order)
-    throw new Error(
-      `${facts.sequence} hands out ids out of order; run: ALTER SEQUENCE ${facts.sequence} INCREMENT 1 CACHE 1`,
-    );
-  return facts;
+export function isOfValue(error: unknown): boolean {
+  return String((error as NodeJS.ErrnoException).code).startsWith(DATA_EXCEPTION);
 }
 
 export class OutboxTable {
   readonly name: string;
-  readonly #client: Client;
-  readonly #sequence: string;
+  readonly sequence: string;
+  readonly columns: readonly string[];
   /** The fields of the channel that are columns. */
-  readonly #fields: readonly string[];
-  readonly #columns: readonly string[];
-  readonly #readQuery: string;
-  /** The other fields of the channel, until they are found in the data of a row. */
-  #unseenFields: readonly string[];
+  readonly fields: readonly string[];
+  readonly #connection: PostgresConnection;
+  readonly #isJsonb: boolean;
+  readonly #literals: { readonly table: string; readonly sequence: string };
+  readonly #values: readonly string[];
+  readonly #prints: string;
 
-  constructor(client: Client, { name, sequence, columns }: TableFacts, fields: readonly string[]) {
-    this.name = name;
-    this.#client = client;
-    this.#sequence = sequence;
-    this.#fields = fields.filter((field) => columns.includes(field));
-    this.#columns = columns;
-    this.#unseenFields = fields.filter((field) => !columns.includes(field));
-    const values = this.#fields.map((field) => `, t.${client.escapeIdentifier(field)}::text`).join('');
-    // the outer join returns the first two columns even without rows
-    this.#readQuery = `
-      select pg_relation_filenode($4::regclass)::text, (select coalesce(max(id), 0) from ${name})::text, page.*
-      from (select) one left join (
-        select t.id::bigint, t.xmin::text, ${JSON_TEXT}, ${DIGEST}${values}
-        from unnest($1::bigint[], $2::bigint[]) wanted (low, high)
-        cross join lateral (select xmin, * from ${name} where id between wanted.low and wanted.high order by id limit $3) t
-        order by t.id limit $3
-      ) page (id) on true
-      order by page.id`;
+  /** @throws Error if the table cannot be read without missing rows */
+  static async open(connection: PostgresConnection, table: string, fields: readonly string[]): Promise<OutboxTable> {
+    const [row] = await queryTable(connection, table, describe(connection.literal(table)));
+    const facts = JSON.parse(row![0]!) as TableFacts;
+    const { name, sequence } = facts;
+    if (facts.is_standby)
+      throw new Error('the server is a standby, which does not show open transactions; use the primary');
+    if (sequence === null || !facts.columns.includes('data'))
+      throw new Error(`${name} needs the columns id (bigserial or an identity) and data (jsonb, json or text)`);
+    if (!facts.is_in_order)
+      throw new Error(`${sequence} hands out ids out of order; run: ALTER SEQUENCE ${sequence} INCREMENT 1 CACHE 1`);
+    return new OutboxTable(connection, facts, fields);
   }
 
-  /** The first rows that were not read, from one snapshot. `file`: that of the sequence. */
-  async read({ last, gaps }: ReadIds, limit: number): Promise<{ rows: OutboxRow[]; file: string; newestId: string }> {
-    const wanted = [...gaps, [String(BigInt(last) + 1n), String(2n ** 63n - 1n)]];
-    const values = [wanted.map(([from]) => from), wanted.map(([, to]) => to), limit, this.#sequence];
-    const { rows } = await this.#client.query({ text: this.#readQuery, values, rowMode: 'array' });
-    const [file, newestId, firstId] = rows[0]!;
-    const rowOf = (row: string[]): OutboxRow => ({
-      // an app in this process may have told pg to return numbers for bigint
-      id: String(row[2]),
-      xmin: row[3]!,
-      json: row[4]!,
-      digest: row[5]!,
-      fields:
-        this.#fields.length === 0
-          ? NO_FIELDS
-          : Object.fromEntries(this.#fields.map((field, i) => [field, row[6 + i]!])),
-    });
-    return { file, newestId, rows: firstId === null ? [] : rows.map(rowOf) };
+  private constructor(connection: PostgresConnection, facts: TableFacts, fields: readonly string[]) {
+    this.name = facts.name;
+    this.sequence = facts.sequence!;
+    this.columns = facts.columns;
+    this.fields = fields.filter((field) => facts.columns.includes(field));
+    this.#connection = connection;
+    this.#isJsonb = facts.is_jsonb;
+    this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
+    this.#values = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
+    this.#prints = `${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
   }
 
   /**
-   * A field that is neither a column nor in any data is a mistake in `channel`, for which all rows would be skipped. A row that
-   * only lacks the field is skipped as soon as another has it.
-   * @throws Error
+   * With `unreadable`, the values of the rows are left out, and the rows are skipped with that error.
+   * @throws Error if row-level security may hide rows
    */
-  async checkFields(rows: readonly OutboxRow[]): Promise<void> {
-    if (this.#unseenFields.length === 0 || rows.length === 0) return;
-    const unseenIn = (some: readonly { json: string }[]): string[] =>
-      this.#unseenFields.filter((field) => !some.some(({ json }) => hasField(json, field)));
-    this.#unseenFields = unseenIn(rows);
-    if (this.#unseenFields.length === 0) return;
-    const newest = `select ${JSON_TEXT} as json from ${this.name} order by id desc limit ${SAMPLE_ROWS}`;
-    this.#unseenFields = unseenIn((await this.#client.query(newest)).rows);
-    const [field] = this.#unseenFields;
-    if (field === undefined) return;
-    throw new Error(
-      `the channel needs {${field}}, which is neither a column of ${this.name} nor a field of its data${suggestion(field, this.#columns)}`,
-    );
+  async read({ last, gaps }: ReadIds, limit: number, unreadable?: Error): Promise<OutboxPage> {
+    const { table, sequence } = this.#literals;
+    const wanted = last === ID_MAX ? gaps : [...gaps, [String(BigInt(last) + 1n), ID_MAX]];
+    const [lows, highs] = [0, 1].map((end) => bigints(wanted.map((range) => range[end]!)));
+    const values = unreadable === undefined ? [JSON_TEXT, ...this.#values] : [];
+    // the outer join returns the facts even without rows
+    const rows = await this.#query(`
+      select facts.*, page.* from (
+        select concat(pg_relation_filenode(${sequence}), ' ', extract(epoch from pg_postmaster_start_time())),
+          row_security_active(${table}), (select coalesce(max(id), 0) from ${this.name}),
+          (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
+        offset 0
+      ) facts left join (
+        select ${['t.id::bigint', 't.xmin', this.#prints, ...values]}
+        from (
+          select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
+            select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
+          ) t order by t.id limit ${limit}
+        ) t
+      ) page (id) on true
+      order by page.id`);
+    const [life, hasPolicies, newestId, top, firstId] = rows[0]!;
+    if (hasPolicies === 't' && (await this.#value(seesAllRows(table))) !== 't')
+      throw new Error(
+        `row-level security hides rows of ${this.name}; give the role BYPASSRLS, or a policy FOR SELECT USING (true)`,
+      );
+    const [id, xmin] = top?.split(' ') ?? [];
+    return {
+      rows: firstId === null ? [] : rows.map((row) => this.#rowOf(row.slice(4), unreadable)),
+      life: life!,
+      newestId: BigInt(newestId!),
+      top: id === undefined ? undefined : { id, xmin: xmin! },
+    };
+  }
+
+  /** As bytes, so that one row cannot fail the others. */
+  async readNewest(): Promise<Content[]> {
+    const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;
+    const rows = await this.#query(`select ${bytes} from ${this.name} order by id desc limit ${SAMPLE_ENTRIES}`);
+    return rows.map(([text]) => ({ json: Buffer.from(text!, 'base64').toString() }));
   }
 
   /** The transactions that may have taken an id, and have not ended. */
   async writers(): Promise<string[]> {
-    const { rows } = await this.#client.query(WRITERS, [this.name, this.#sequence]);
-    return rows.map(({ writer }) => writer);
+    const { table, sequence } = this.#literals;
+    const rows = await this.#query(`
+      select distinct case when pid is null then 'prepared' else virtualtransaction end from pg_locks
+      where relation in (${table}::regclass, ${sequence}::regclass) and mode = 'RowExclusiveLock' and ${IN_THIS_DATABASE}`);
+    return rows.map(([writer]) => writer!);
   }
 
   async hasRowBefore(id: string): Promise<boolean> {
-    const { rows } = await this.#client.query(`select min(id) < $1::bigint as has from ${this.name}`, [id]);
-    return rows[0].has === true;
+    return (await this.#value(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
   }
 
-  async digestOf(id: string): Promise<string | undefined> {
-    const { rows } = await this.#client.query(`select ${DIGEST} as digest from ${this.name} where id = $1::bigint`, [
-      id,
-    ]);
-    return rows[0]?.digest;
+  /** Of those rows that exist, in the order of their ids. */
+  async printsOf(ids: readonly string[]): Promise<Map<string, RowPrints>> {
+    const query = `select id, ${this.#prints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
+    const rows = await this.#query(query);
+    return new Map(rows.map(([id, digest, ofFields]) => [id!, printsOf(digest!, ofFields!)]));
   }
 
-  /** False if the user may not see the sequence, or if it has been restarted and has not handed out an id since. */
-  async isSequenceBelow(id: string): Promise<boolean> {
-    const query = `
-      select case when has_sequence_privilege($1::text, 'select, usage')
-        then pg_sequence_last_value($1::text::regclass) < $2::bigint end as is_below`;
-    return (await this.#client.query(query, [this.#sequence, id])).rows[0].is_below === true;
+  /** The highest id below `before` that was written by the same transaction as the row `id`. */
+  async endOfTransaction(id: string, before: string): Promise<string | null> {
+    return this.#value(`
+      select max(id) from ${this.name}
+      where id >= ${BigInt(id)} and id < ${BigInt(before)} and xmin = (select xmin from ${this.name} where id = ${BigInt(id)} limit 1)`);
   }
+
+  /** `unused`: it has not handed out an id since it was created or restarted. */
+  async lastOfSequence(): Promise<bigint | 'unused' | 'hidden'> {
+    const { sequence } = this.#literals;
+    const value = await this.#value(`
+      select case when has_sequence_privilege(${sequence}::text, 'select, usage')
+        then pg_sequence_last_value(${sequence})::text else 'hidden' end`);
+    return value === null ? 'unused' : value === 'hidden' ? value : BigInt(value);
+  }
+
+  /** It changes when the server recovers from the crash of one of its processes, which is no restart. */
+  async statisticsSince(): Promise<string> {
+    return (await this.#value('select extract(epoch from pg_stat_get_bgwriter_stat_reset_time())')) ?? '';
+  }
+
+  #rowOf([id, xmin, digest, ofFields, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
+    const row = { id: id!, xmin: xmin!, ...printsOf(digest!, ofFields!), json: text!, fields: NO_FIELDS };
+    if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
+    if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
+    if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
+      row.json = row.json.replace(STRING_OR_SPACE, '$1');
+    return row;
+  }
+
+  async #value(query: string): Promise<string | null> {
+    return (await this.#query(query))[0]![0]!;
+  }
+
+  #query(text: string): Promise<Row[]> {
+    return queryTable(this.#connection, this.name, text);
+  }
+}
+
+/** If the table is locked, the error names the session that holds the lock. */
+async function queryTable(connection: PostgresConnection, table: string, text: string): Promise<Row[]> {
+  try {
+    return await connection.query(text);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== LOCK_NOT_AVAILABLE) throw error;
+    // a migration that waits for the lock blocks later readers too
+    const [holder] = await connection.query(`
+      select pid from pg_locks where relation = to_regclass(${connection.literal(table)}) and mode = 'AccessExclusiveLock'
+        and ${IN_THIS_DATABASE} order by granted desc`);
+    throw new Error(`${table} is locked${holder?.[0] ? ` by the session with pid ${holder[0]}` : ''}`);
+  }
+}
+
+function printsOf(digest: string, ofFields: string): RowPrints {
+  return { digest, print: printOf([digest + ofFields]) };
+}
+
+function bigints(ids: readonly string[]): string {
+  return `'{${ids.map(BigInt)}}'::bigint[]`;
 }

@@ -6,69 +6,101 @@
  * the ids that were missing before, and still are, will never come. An open transaction holds up no other rows.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Client } from 'pg';
-import type { SourceBatch, SourceEntry } from '../../config/source.js';
-import { ANSWER_TIMEOUT_MS, loadLibrary } from './client-library.js';
-import { type ReadIds, withId } from './id-gaps.js';
+import type { SourceEntry } from '../../config/source.js';
+import { loadLibrary } from './client-library.js';
+import { checkParameters, parameterOf, QueueServers, type QueueSettings } from './connection.js';
+import { FieldCheck } from './field-check.js';
+import { type IdGap, isWithin, type ReadIds, withId, withoutWidest } from './id-gaps.js';
 import { fieldsIn } from './message.js';
-import { describeTable, type OutboxRow, OutboxTable } from './postgres-table.js';
-import type { Source } from './read-ahead.js';
-
-interface OutboxPosition extends ReadIds {
-  readonly table: string;
-  /** The file of the sequence, which changes when the sequence is restarted, and when the database is copied. */
-  readonly file: string;
-  /** A digest of the row `last`, which distinguishes a copy of the database from a table whose ids were reset. */
-  readonly digest: string;
-}
+import { PageSize } from './page-size.js';
+import { addressesOf, PARAMETERS, PostgresConnection, SCHEMA_PARAMETERS } from './postgres-connection.js';
+import { HistoryCheck, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
+import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable } from './postgres-table.js';
+import type { QueueBatch, Source } from './read-ahead.js';
 
 /** The gaps up to `upTo` are final once these transactions have ended. */
 interface Sweep {
   readonly upTo: bigint;
+  /** The gaps that need not be watched after that. */
+  readonly closing: readonly IdGap[];
   writers: readonly string[];
 }
 
 const POLL_INTERVAL_MS = 15;
-const PAGE_ROWS = 500;
 /** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
 const GAPS_MAX = 300;
+/** A row with an id of its own leaves a gap that the sequence has yet to fill. So this many gaps that may be ahead of it stay open. */
+const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
 const SEQUENCE_CHECK_MS = 1_000;
 
-export async function outboxReader(url: string, table: string, channel: string): Promise<Source['read']> {
+export async function outboxReader(table: string, settings: QueueSettings): Promise<Source['read']> {
   const { default: pg } = await loadLibrary('PostgreSQL', 'pg@8', () => import('pg'));
-  return async function* (saved, signal) {
-    const timeouts = { connectionTimeoutMillis: ANSWER_TIMEOUT_MS, query_timeout: ANSWER_TIMEOUT_MS };
-    const client: Client = new pg.Client({ connectionString: url, application_name: 'halod', ...timeouts });
-    // the next query fails too
-    client.on('error', () => undefined);
-    const close = (): void => void client.end().catch(() => undefined);
-    signal.addEventListener('abort', close);
-    try {
-      await client.connect();
-      const outbox = new OutboxTable(client, await describeTable(client, table), fieldsIn(channel));
-      const reader = new OutboxReader(outbox, saved as OutboxPosition | undefined);
-      for (;;) {
-        yield await reader.next();
-        if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
+  const { url, channel } = settings;
+  checkParameters(settings, PARAMETERS);
+  const servers = new QueueServers(addressesOf(url));
+  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(channel)];
+  return async function* (given, signal) {
+    const saved = given as SavedPosition | undefined;
+    const outbox = await servers.connect(signal, async (address) => {
+      const connection = await PostgresConnection.open(pg, url, address, signal);
+      try {
+        return await OutboxTable.open(connection, await nameOf(connection, table, saved, settings), fieldsIn(channel));
+      } catch (error) {
+        connection.close();
+        throw error;
       }
-    } finally {
-      close();
+    });
+    const reader = new OutboxReader(outbox, positionOf(outbox, saved), pageSize, fieldCheck);
+    for (let batch = await reader.next(); batch !== null; batch = await reader.next()) {
+      yield batch;
+      if (!reader.hasMore) await delay(POLL_INTERVAL_MS, undefined, { signal });
     }
   };
 }
 
+/** Looks for a table without a schema in the schemas of the URL. */
+async function nameOf(
+  connection: PostgresConnection,
+  table: string,
+  saved: SavedPosition | undefined,
+  { url, warn }: QueueSettings,
+): Promise<string> {
+  const schemas = parameterOf(url, ...SCHEMA_PARAMETERS);
+  if (schemas === undefined || table.replace(/"[^"]*"/g, '').includes('.')) return table;
+  const names = schemas.split(',').map((schema) => `${connection.identifier(schema.trim())}.${table}`);
+  const oids = [...names, table, saved?.table ?? names[0]!].map(
+    (name) => `to_regclass(${connection.literal(name)})::oid`,
+  );
+  const [found] = await connection.query(`select ${oids}`);
+  const name = names.find((_, i) => found![i] !== null);
+  if (name !== undefined || found!.at(-1) === null || found!.at(-1) !== found!.at(-2)) return name ?? names[0]!;
+  // 1.0.0-rc.2 ignored the parameter
+  warn(`the schema of the URL has no table ${table}, so ${saved!.table} is read as before`);
+  return table;
+}
+
 class OutboxReader {
   readonly #table: OutboxTable;
+  readonly #pageSize: PageSize;
+  readonly #fieldCheck: FieldCheck;
   #position: OutboxPosition;
+  /** What the first read has shown of the server. */
+  #server: { readonly life: string; readonly statisticsSince: string } | undefined;
+  /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
+  #top: string | undefined;
+  #sequence: bigint | 'unused' | 'hidden' = 'unused';
+  #caveat: string | undefined;
   #sweep: Sweep | null = null;
   #sweepAt = 0;
   #checkAt = 0;
   #hasMore = false;
 
-  constructor(table: OutboxTable, saved: OutboxPosition | undefined) {
+  constructor(table: OutboxTable, position: OutboxPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
     this.#table = table;
-    this.#position = saved?.table === table.name ? saved : this.#beginning('');
+    this.#position = position;
+    this.#pageSize = pageSize;
+    this.#fieldCheck = fieldCheck;
   }
 
   /** Whether the next call need not wait. */
@@ -76,83 +108,128 @@ class OutboxReader {
     return this.#hasMore;
   }
 
-  async next(): Promise<SourceBatch<OutboxPosition>> {
+  /** Null if the table must be opened again, because a pooler has changed the server or the table was replaced. */
+  async next(): Promise<QueueBatch<OutboxPosition> | null> {
     const before = this.#position;
-    const finalUpTo = await this.#advanceSweep();
-    const { rows, file, newestId } = await this.#table.read(before, PAGE_ROWS);
-    if (await this.#wasReset(file)) {
-      this.#position = this.#beginning(file);
-      this.#sweep = null;
-      const lost = `the ids of ${this.#table.name} have begun again, so it is read from its first row; rows that were not read before are gone`;
-      return { entries: [], position: this.#position, lost };
-    }
-    await this.#table.checkFields(rows);
-    if (file !== before.file) this.#position = { ...before, file };
+    const sweep = await this.#advanceSweep();
+    const { page, isFull } = await this.#read();
+    this.#server ??= { life: page.life, statisticsSince: await this.#table.statisticsSince() };
+    if (page.life !== this.#server.life) return null;
+    const life = `${page.life} ${this.#server.statisticsSince}`;
+    await this.#checkSequence(page.newestId);
+    const caveat = this.#caveat;
+    this.#hasMore = false;
+    // only its rows will show whether an empty table is a new one, or is being restored
+    if (page.newestId === 0n && before.last !== '0' && before.life !== life) return { entries: [], lag: 0, caveat };
+    const fork = await this.#checkHistory({ ...page, life });
+    if (fork !== undefined) return { entries: [], position: this.#position, lost: fork, caveat };
+    const { rows, newestId } = page;
+    await this.#fieldCheck.check(rows, () => this.#table.readNewest(), this.#table.columns);
     const entries: SourceEntry<OutboxPosition>[] = [];
     for (const row of rows) {
       const ids = withId(this.#position, row.id);
       if (ids.gaps.length > GAPS_MAX) break;
       entries.push(this.#entryOf(row, ids));
     }
-    const isComplete = entries.length === rows.length && rows.length < PAGE_ROWS;
+    const isComplete = entries.length === rows.length && !isFull;
     // the read has shown all rows below the first one that it did not return
-    const shownUpTo = isComplete ? finalUpTo : BigInt((rows[entries.length] ?? rows.at(-1)!).id);
-    const lost = finalUpTo === null ? undefined : await this.#closeGaps(min(finalUpTo, shownUpTo!));
+    const shownUpTo = BigInt(isComplete ? this.#position.last : (rows[entries.length] ?? rows.at(-1)!).id);
+    const lost = sweep === null ? undefined : await this.#closeGaps(sweep, shownUpTo);
     this.#hasMore = !isComplete && entries.length > 0;
-    const lag = isComplete
-      ? 0
-      : Math.max(rows.length - entries.length, Number(BigInt(newestId) - BigInt(this.#position.last)));
+    const lag = isComplete ? 0 : Math.max(rows.length - entries.length, Number(newestId - BigInt(this.#position.last)));
     const hasMoved = this.#position !== (entries.at(-1)?.position ?? before);
-    return { entries, lag, lost, ...(hasMoved && { position: this.#position }) };
+    return { entries, lag, lost, caveat, ...(hasMoved && { position: this.#position }) };
   }
 
-  #beginning(file: string): OutboxPosition {
-    return { table: this.#table.name, last: '0', gaps: [], file, digest: '' };
+  /** The server refuses a whole page for one value that it cannot send, so pages shrink until that row is alone. */
+  async #read(): Promise<{ page: OutboxPage; isFull: boolean }> {
+    const read = async (size: number, unreadable?: Error) => {
+      const page = await this.#table.read(this.#position, size, unreadable);
+      return { page, isFull: page.rows.length === size };
+    };
+    for (;;) {
+      const { size } = this.#pageSize;
+      try {
+        return await this.#pageSize.read(read, ({ isFull }) => isFull);
+      } catch (error) {
+        if (!isOfValue(error)) throw error;
+        if (size === 1) return read(1, error as Error);
+      }
+    }
   }
 
-  #entryOf({ id, xmin, json, digest, fields }: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
-    const { table, file, digest: before } = this.#position;
-    this.#position = { table, last: ids.last, gaps: ids.gaps, file, digest: id === ids.last ? digest : before };
-    // with the transaction, an id that is used again makes another message
-    return { id: `${id}-${xmin}`, json, fields, position: this.#position };
+  /** Checks the marks at first, and whenever the highest row that was read has changed. Returns the report of a fork. */
+  async #checkHistory(page: OutboxPage): Promise<string | undefined> {
+    const top = `${page.top?.id} ${page.top?.xmin}`;
+    if (top === this.#top) return undefined;
+    const { position, lost } = await new HistoryCheck(this.#table, this.#position, page).run(this.#top === undefined);
+    const isChanged = (['life', 'top', 'marks'] as const).some((key) => position[key] !== this.#position[key]);
+    if (isChanged) this.#position = position;
+    if (lost !== undefined) this.#sweep = null;
+    this.#top = lost === undefined ? top : undefined;
+    return lost;
   }
 
-  /** Returns the id up to which the next read sees every row that will ever commit; null if that is not known. */
-  async #advanceSweep(): Promise<bigint | null> {
-    const { gaps, last } = this.#position;
-    if (gaps.length === 0 || (performance.now() < this.#sweepAt && gaps.length < GAPS_MAX)) return null;
+  /** The sequence is asked after the table, so it is behind only if it has not chosen that id. */
+  async #checkSequence(newestId: bigint): Promise<void> {
+    if (performance.now() < this.#checkAt) return;
+    this.#checkAt = performance.now() + SEQUENCE_CHECK_MS;
+    const { sequence, name } = this.#table;
+    const value = await this.#table.lastOfSequence();
+    this.#sequence = value;
+    if (value === 'hidden')
+      this.#caveat = `cannot check whether the sequence is behind the ids of ${name}; run: GRANT SELECT ON SEQUENCE ${sequence} TO the role of the source`;
+    else if (value !== 'unused' && value < newestId)
+      this.#caveat = `the sequence ${sequence} is behind the id ${newestId}, so rows may be missed or refused; move it there with setval`;
+    else this.#caveat = undefined;
+  }
+
+  #entryOf({ id, xmin, json, digest, print, fields }: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
+    const before = this.#position;
+    const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
+    if (isTop) this.#top = `${id} ${xmin}`;
+    this.#position = {
+      ...before,
+      last: ids.last,
+      gaps: ids.gaps,
+      digest: id === ids.last ? digest : before.digest,
+      top: isTop ? id : before.top,
+      marks: before.marks.with(id, print),
+    };
+    // another life of the server may use the id again, and even the number of the transaction
+    return { id: `${id}-${xmin}-${print}`, json, fields, position: this.#position };
+  }
+
+  /** Returns a sweep once the next read sees every row that will ever commit in its gaps. */
+  async #advanceSweep(): Promise<Sweep | null> {
+    const { gaps, last, swept } = this.#position;
+    if (gaps.length === 0 || this.#top === undefined) return null;
+    if (performance.now() < this.#sweepAt && gaps.length < GAPS_MAX) return null;
     this.#sweepAt = performance.now() + SWEEP_INTERVAL_MS;
+    const isPassed = ([, to]: IdGap): boolean => typeof this.#sequence === 'bigint' && BigInt(to) <= this.#sequence;
+    const ahead = gaps.filter((gap) => !isPassed(gap));
+    const closing = [...gaps.filter(isPassed), ...withoutWidest(ahead, WATCHED_GAPS)];
+    if (closing.length === 0 && BigInt(gaps.at(-1)![1]) <= BigInt(swept)) return null;
     const writers = await this.#table.writers();
-    const sweep = this.#sweep ?? { upTo: BigInt(last), writers };
+    const sweep = this.#sweep ?? { upTo: BigInt(last), closing, writers };
     // a transaction gets another name when it is prepared, so all prepared ones are waited for
     sweep.writers = writers.filter((writer) => writer === 'prepared' || sweep.writers.includes(writer));
     this.#sweep = sweep.writers.length > 0 ? sweep : null;
-    return this.#sweep === null ? sweep.upTo : null;
+    return this.#sweep === null ? sweep : null;
   }
 
-  /** Gives up the gaps up to this id. Returns a report if rows may have been deleted before they were read. */
-  async #closeGaps(upTo: bigint): Promise<string | undefined> {
-    const { gaps } = this.#position;
-    const closed = gaps.filter(([, to]) => BigInt(to) <= upTo);
-    if (closed.length === 0) return undefined;
-    this.#position = { ...this.#position, gaps: gaps.slice(closed.length) };
+  /** Returns a report if rows may have been deleted before they were read. */
+  async #closeGaps(sweep: Sweep, shownUpTo: bigint): Promise<string | undefined> {
+    const { gaps, swept } = this.#position;
+    const upTo = sweep.upTo < shownUpTo ? sweep.upTo : shownUpTo;
+    const final = gaps.filter(([, to]) => BigInt(to) <= upTo);
+    const closed = new Set(final.filter((gap) => isWithin(gap, sweep.closing)));
+    const first = final.find(([, to]) => BigInt(to) > BigInt(swept));
+    if (closed.size === 0 && first === undefined) return undefined;
+    const open = gaps.filter((gap) => !closed.has(gap));
+    this.#position = { ...this.#position, gaps: open, swept: first === undefined ? swept : String(upTo) };
     // most gaps are rollbacks; a clean-up removes the oldest rows first, so it leaves no row before its gap
-    const [from, to] = closed[0]!;
-    if (from === '1' || (await this.#table.hasRowBefore(from))) return undefined;
-    return `the ids ${from} to ${to} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
+    if (first === undefined || first[0] === '1' || (await this.#table.hasRowBefore(first[0]))) return undefined;
+    return `the ids ${first[0]} to ${first[1]} are missing, and so are all earlier rows: they were deleted before they were read, or rolled back`;
   }
-
-  /** After TRUNCATE … RESTART IDENTITY, a new table of the same name, or a return to a backup. */
-  async #wasReset(file: string): Promise<boolean> {
-    const { last, digest, file: formerFile } = this.#position;
-    if (last === '0') return false;
-    if (file !== formerFile && (await this.#table.digestOf(last)) !== digest) return true;
-    if (performance.now() < this.#checkAt) return false;
-    this.#checkAt = performance.now() + SEQUENCE_CHECK_MS;
-    return this.#table.isSequenceBelow(last);
-  }
-}
-
-function min(a: bigint, b: bigint): bigint {
-  return a < b ? a : b;
 }

@@ -5,10 +5,15 @@ import type { SourceBatch, SourceEntry } from '../../config/source.js';
 import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import { messageOf, type SourceMessage, type Template, templateOf } from './message.js';
 
+export interface QueueBatch<P = unknown> extends SourceBatch<P> {
+  /** What the source cannot see or check at present, although it reads. */
+  readonly caveat?: string | undefined;
+}
+
 export interface Source {
   readonly name: string;
   readonly channel: string;
-  read(position: unknown, signal: AbortSignal): AsyncIterable<SourceBatch>;
+  read(position: unknown, signal: AbortSignal): AsyncIterable<QueueBatch>;
 }
 
 /** What was read, in the order of the source. */
@@ -42,6 +47,7 @@ export class ReadAhead {
   #unread: number | null = null;
   #hasAnswered = false;
   #failure: unknown = null;
+  #caveat: string | undefined;
 
   constructor(source: Source, signal: AbortSignal) {
     this.#source = source;
@@ -60,6 +66,10 @@ export class ReadAhead {
   /** What the source has thrown; null again once it answers. */
   get failure(): unknown {
     return this.#failure;
+  }
+
+  get caveat(): string | undefined {
+    return this.#caveat;
   }
 
   /** Never resolves, and rejects once the run is aborted. */
@@ -109,10 +119,11 @@ export class ReadAhead {
     return this.#items.splice(0, count);
   }
 
-  async #addBatch({ entries, position, lag, lost }: SourceBatch): Promise<void> {
+  async #addBatch({ entries, position, lag, lost, caveat }: QueueBatch): Promise<void> {
     this.#signal.throwIfAborted();
     this.#hasAnswered = true;
     this.#failure = null;
+    this.#caveat = caveat;
     if (lost !== undefined) this.#add({ type: 'lost', text: lost, after: this.#last, bytes: ITEM_BYTES });
     for (const [i, entry] of entries.entries()) {
       this.#unread = lag === undefined ? null : lag + entries.length - i;
@@ -144,7 +155,7 @@ export class ReadAhead {
   }
 }
 
-function checkIterable(batches: AsyncIterable<SourceBatch>): AsyncIterable<SourceBatch> {
+function checkIterable(batches: AsyncIterable<QueueBatch>): AsyncIterable<QueueBatch> {
   if (Symbol.asyncIterator in Object(batches) || Symbol.iterator in Object(batches)) return batches;
   // a promise that rejects later must not end the process
   Promise.resolve(batches).catch(() => undefined);

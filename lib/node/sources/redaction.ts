@@ -1,15 +1,19 @@
 /** Turns what a source throws into one line for operators, without the password of its URL. */
-import { unescape as unescapeText } from 'node:querystring';
+import type { SourceOptions } from '../../config/source.js';
+import { parseSourceUrl } from '../../config/source-url.js';
+import { remedyForTls } from './connection.js';
 
 const LENGTH_MAX = 400;
 const CAUSES_MAX = 5;
 /** The password in any URL, also in that of an app's own source. */
 const PASSWORD_IN_URL = /(\/\/[^\s/:@]*:)[^\s/]*@/g;
+/** Redis quotes the arguments of a command that it does not know, also those of AUTH. */
+const QUOTED_ARGUMENTS = /, with args beginning with:.*/;
 
-export function describeFailure(error: unknown, url: string): string {
-  let text = messagesOf(error).join(': ').replace(PASSWORD_IN_URL, '$1***@');
-  for (const password of passwordsIn(url)) text = text.replaceAll(password, '***');
-  return text.replace(/\p{Cc}+/gu, ' ').slice(0, LENGTH_MAX);
+export function describeFailure(error: unknown, source: SourceOptions): string {
+  let text = messagesOf(error).join(': ').replace(PASSWORD_IN_URL, '$1***@').replace(QUOTED_ARGUMENTS, '');
+  for (const password of secretsOf(source)) text = text.replace(asWord(password), '***');
+  return text.replace(/\p{Cc}+/gu, ' ').slice(0, LENGTH_MAX) + ('read' in source ? '' : remedyForTls(text));
 }
 
 /** Clients wrap the most useful error, such as ECONNREFUSED, in others. */
@@ -22,10 +26,25 @@ function messagesOf(error: unknown): string[] {
   return [...messages].filter((message) => message !== '');
 }
 
-/** Returns them both percent-encoded and decoded. PostgreSQL also takes passwords in the query. */
-function passwordsIn(url: string): string[] {
-  if (!URL.canParse(url)) return [];
-  const { password, searchParams } = new URL(url);
-  const inQuery = [...searchParams].filter(([name]) => name.endsWith('password')).map(([, value]) => value);
-  return [password, unescapeText(password), ...inQuery].filter((text) => text !== '');
+/**
+ * The passwords, both percent-encoded and decoded. One that errors contain anyway, such as the name of the user, is left out
+ * because stars in that place would give it away.
+ */
+function secretsOf(source: SourceOptions): string[] {
+  const { url, ...others } = source as SourceOptions & { url?: string };
+  try {
+    const { user, password, addresses, path, parameters } = parseSourceUrl(url);
+    const isSecret = ([name]: [string, string]): boolean => name.endsWith('password');
+    const open = JSON.stringify([user, addresses, path, others, [...parameters].filter((pair) => !isSecret(pair))]);
+    return [password, ...[...parameters].filter(isSecret).map(([, value]) => value)]
+      .filter((text) => text !== '' && !asWord(text).test(`password user ${open}`))
+      .flatMap((text) => [text, encodeURIComponent(text)]);
+  } catch {
+    // an app's own source may have any field
+    return [];
+  }
+}
+
+function asWord(text: string): RegExp {
+  return new RegExp(`(?<![a-zA-Z\\d])${text.replace(/[^\w\s]/g, '\\$&')}(?![a-zA-Z\\d])`, 'g');
 }

@@ -3,18 +3,25 @@
  * it, and each read compares that with the stream's own counters.
  */
 import { isUtf8 } from 'node:buffer';
-import type { SourceBatch } from '../../config/source.js';
-import { ANSWER_TIMEOUT_MS, loadLibrary } from './client-library.js';
-import type { Source } from './read-ahead.js';
+import type { QueueSettings } from './connection.js';
+import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
+import { type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
+import { PageSize } from './page-size.js';
+import type { QueueBatch, Source } from './read-ahead.js';
+import { databaseOf, type RedisConnection, type RedisRole, redisConnector } from './redis-connection.js';
 
+/** The positions of 1.0.0-rc.2 have only the first four fields. */
 interface StreamPosition {
   readonly stream: string;
   /** The id of the last entry that was read. */
   readonly id: string;
   /** How many entries had been added up to that one; null while that is not known. */
   readonly count: number | null;
-  /** How often the stream's ids have begun again. It keeps the ids of the messages apart. */
+  /** How often an app's own ids have begun again. It keeps the ids of the messages apart. */
   readonly epoch: number;
+  /** The highest id that was read before a fork. A server whose clock is behind may choose the ids up to it again. */
+  readonly peak: string | undefined;
+  readonly marks: Marks;
 }
 
 /** From XINFO STREAM. */
@@ -23,55 +30,151 @@ interface StreamInfo {
   readonly length: number;
   readonly firstId: string | undefined;
   readonly lastId: string;
+  readonly lastDeletedId: string;
 }
 
 type StreamEntry = readonly [id: Buffer, fields: readonly Buffer[]];
 
-const PAGE_ENTRIES = 500;
 const BLOCK_MS = 1_000;
+const ROLE_CHECK_MS = 1_000;
 const BEFORE_ALL = '0-0';
 /** Ids from here on are times, as Redis chooses them, and so keep rising in a new stream. Lower ones are an app's counter. */
 const FIRST_TIME_ID = '1000000000000-0';
-const NO_STREAM: StreamInfo = { added: 0, length: 0, firstId: undefined, lastId: BEFORE_ALL };
+/** The print of an entry of which only the id is known. */
+const ANY_PRINT = '';
+const NO_STREAM: StreamInfo = {
+  added: 0,
+  length: 0,
+  firstId: undefined,
+  lastId: BEFORE_ALL,
+  lastDeletedId: BEFORE_ALL,
+};
 const REPLACED = 'the stream was deleted or has lost its newest entries; any that were not read are gone';
+const UNCHECKED = 'cannot check whether the server is a replica that has lost its primary; allow the command ROLE';
 
-export async function streamReader(url: string, stream: string, warn: (text: string) => void): Promise<Source['read']> {
-  const { createClient, RESP_TYPES } = await loadLibrary('Redis', 'redis@6', () => import('redis'));
-  const asBytes = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } };
-  let hasLooked = false;
+export async function streamReader(stream: string, settings: QueueSettings): Promise<Source['read']> {
+  const connect = await redisConnector(stream, settings);
+  const [pageSize, fieldCheck] = [new PageSize(), new FieldCheck(settings.channel)];
+  const hasDbParameter = settings.url.path === '' && databaseOf(settings.url) !== 0;
   return async function* (saved, signal) {
-    const socket = {
-      reconnectStrategy: false,
-      connectTimeout: ANSWER_TIMEOUT_MS,
-      socketTimeout: ANSWER_TIMEOUT_MS,
-    } as const;
-    const client = createClient({ url, RESP: 2, socket });
-    // the command that waits fails too
-    client.on('error', () => undefined);
-    const close = (): void => void (client.isOpen && client.destroy());
-    signal.addEventListener('abort', close);
-    try {
-      await client.connect();
-      let position = saved as StreamPosition | undefined;
-      if (position?.stream !== stream)
-        position = { stream, id: BEFORE_ALL, count: null, epoch: position ? position.epoch + 1 : 0 };
-      for (;;) {
-        const info = await client.sendCommand<unknown[]>(['XINFO', 'STREAM', stream]).then(infoOf, noStreamOr);
-        if (!hasLooked && info === NO_STREAM) warn(`the stream ${stream} does not exist; waiting for its first entry`);
-        hasLooked = true;
-        // only entries that the counters include
-        const range: string[] = ['XRANGE', stream, `(${position.id}`, info.lastId, 'COUNT', String(PAGE_ENTRIES)];
-        const page = isBefore(position.id, info.lastId) ? await client.sendCommand<StreamEntry[]>(range, asBytes) : [];
-        const batch = batchOf(position, info, page);
-        yield batch;
-        position = batch.position ?? batch.entries.at(-1)?.position ?? position;
-        if (page.length < PAGE_ENTRIES)
-          await client.sendCommand(['XREAD', 'COUNT', '1', 'BLOCK', String(BLOCK_MS), 'STREAMS', stream, position.id]);
-      }
-    } finally {
-      close();
+    const position = positionOf(stream, saved as StreamPosition | undefined, hasDbParameter);
+    const reader = new StreamReader(await connect(signal), position, pageSize, fieldCheck);
+    for (;;) {
+      yield await reader.next();
+      await reader.waitForEntries();
     }
   };
+}
+
+/** 1.0.0-rc.2 ignored the parameter `db`, so with that its position is one in another database. */
+function positionOf(stream: string, saved: StreamPosition | undefined, hasDbParameter: boolean): StreamPosition {
+  if (saved?.stream !== stream || (saved.marks === undefined && hasDbParameter))
+    return beginningOf(stream, saved === undefined ? 0 : saved.epoch + 1);
+  if (saved.marks !== undefined) return { ...saved, marks: Marks.from(saved.marks) };
+  return { ...saved, marks: saved.id === BEFORE_ALL ? Marks.empty() : Marks.empty(1).with(saved.id, ANY_PRINT) };
+}
+
+function beginningOf(stream: string, epoch: number): StreamPosition {
+  return { stream, id: BEFORE_ALL, count: null, epoch, peak: undefined, marks: Marks.empty() };
+}
+
+class StreamReader {
+  readonly #connection: RedisConnection;
+  readonly #stream: string;
+  readonly #pageSize: PageSize;
+  readonly #fieldCheck: FieldCheck;
+  #position: StreamPosition;
+  #role: RedisRole = 'primary';
+  #roleCheckAt = 0;
+  #isChecked = false;
+  #hasMore = false;
+
+  constructor(connection: RedisConnection, position: StreamPosition, pageSize: PageSize, fieldCheck: FieldCheck) {
+    this.#connection = connection;
+    this.#stream = position.stream;
+    this.#position = position;
+    this.#pageSize = pageSize;
+    this.#fieldCheck = fieldCheck;
+  }
+
+  async next(): Promise<QueueBatch<StreamPosition>> {
+    if (performance.now() >= this.#roleCheckAt) {
+      this.#roleCheckAt = performance.now() + ROLE_CHECK_MS;
+      this.#role = await this.#connection.role();
+    }
+    const info = await this.#info();
+    const from = this.#position;
+    const isBehind = info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id));
+    const isAhead = isBefore(from.id, info.lastId);
+    const [{ page, isFull }, newest] = await Promise.all([
+      isAhead ? this.#readPage(info) : { page: [], isFull: false },
+      // the stream may have been replaced without a new connection
+      isAhead ? this.#entryAt(from.marks.newest?.place ?? BEFORE_ALL) : undefined,
+    ]);
+    const hasChanged = isAhead && from.marks.newest && findingOf(from.marks.newest, newest, info) === 'other';
+    const reset = !this.#isChecked || isBehind || hasChanged ? await this.#checkHistory(info, isBehind) : null;
+    const batch = reset ?? batchOf(from, info, page, isFull);
+    await this.#fieldCheck.check(batch.entries, () => this.#readNewest());
+    this.#position = batch.position ?? batch.entries.at(-1)?.position ?? from;
+    this.#hasMore = isFull;
+    if (info === NO_STREAM)
+      return { ...batch, caveat: `the stream ${this.#stream} does not exist; waiting for its first entry` };
+    return { ...batch, caveat: this.#role === 'unchecked' ? UNCHECKED : undefined };
+  }
+
+  async waitForEntries(): Promise<void> {
+    const command = ['XREAD', 'COUNT', '1', 'BLOCK', String(BLOCK_MS), 'STREAMS', this.#stream, this.#position.id];
+    if (!this.#hasMore) await this.#connection.send(command);
+  }
+
+  #info(): Promise<StreamInfo> {
+    return this.#connection.send<unknown[]>(['XINFO', 'STREAM', this.#stream]).then(infoOf, noStreamOr);
+  }
+
+  /** Only entries that the counters include. */
+  #readPage({ lastId }: StreamInfo): Promise<{ page: StreamEntry[]; isFull: boolean }> {
+    const read = async (size: number) => {
+      const range = ['XRANGE', this.#stream, `(${this.#position.id}`, lastId, 'COUNT', String(size)];
+      const page = await this.#connection.sendForBytes<StreamEntry[]>(range);
+      return { page, isFull: page.length === size };
+    };
+    return this.#pageSize.read(read, ({ isFull }) => isFull);
+  }
+
+  async #readNewest(): Promise<Content[]> {
+    const range = ['XREVRANGE', this.#stream, '+', '-', 'COUNT', String(SAMPLE_ENTRIES)];
+    return (await this.#connection.sendForBytes<StreamEntry[]>(range)).map(([, bytes]) => contentOf(bytes));
+  }
+
+  async #entryAt(id: string): Promise<StreamEntry | undefined> {
+    return (await this.#connection.sendForBytes<StreamEntry[]>(['XRANGE', this.#stream, id, id]))[0];
+  }
+
+  /** Returns the batch that moves the position, unless the history is the same. */
+  async #checkHistory(info: StreamInfo, isBehind: boolean): Promise<QueueBatch<StreamPosition> | null> {
+    const from = this.#position;
+    // a stream that is missing may yet be restored, so it is checked once it is back
+    this.#isChecked = info !== NO_STREAM;
+    const isReplica = isBehind && (await this.#connection.role()) === 'replica';
+    const fork = info === NO_STREAM ? null : await from.marks.findFork((marks) => this.#look(marks, isReplica));
+    if (fork !== null) return afterFork(from, fork, info);
+    if (isReplica) throw new Error('the server is a replica that lacks entries that were read; use the primary');
+    if (!isBehind) return null;
+    const hasTimes = isTime(from.id) && (info === NO_STREAM || isTime(info.lastId));
+    const id = info !== NO_STREAM && isBefore(info.lastId, from.id) ? info.lastId : from.id;
+    const position = hasTimes ? { ...from, id, count: null } : beginningOf(from.stream, from.epoch + 1);
+    return { entries: [], position, lost: REPLACED };
+  }
+
+  /** `mayCatchUp`: entries beyond the end of the stream may still come. */
+  async #look(marks: readonly Mark[], mayCatchUp: boolean): Promise<MarkFinding[]> {
+    const entries = await Promise.all(marks.map(({ place }) => this.#entryAt(place)));
+    // asked last, so that it explains whatever was trimmed meanwhile
+    const info = await this.#info();
+    return marks.map((mark, i) =>
+      mayCatchUp && entries[i] === undefined ? 'gone' : findingOf(mark, entries[i], info),
+    );
+  }
 }
 
 function noStreamOr(error: Error): StreamInfo {
@@ -88,22 +191,51 @@ function infoOf(list: readonly unknown[]): StreamInfo {
     length: value('length') as number,
     firstId: (value('first-entry') as readonly [id: string] | null)?.[0],
     lastId: value('last-generated-id') as string,
+    lastDeletedId: value('max-deleted-entry-id') as string,
   };
 }
 
-function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEntry[]): SourceBatch<StreamPosition> {
-  if (info.added < (from.count ?? 0) || (info !== NO_STREAM && isBefore(info.lastId, from.id)))
-    return afterReset(from, info);
-  const count = countBefore(from, info, page.length);
+function findingOf({ place, print }: Mark, entry: StreamEntry | undefined, info: StreamInfo): MarkFinding {
+  if (entry !== undefined) return print === ANY_PRINT || print === printOf(entry[1]) ? 'same' : 'other';
+  if (isBefore(info.lastId, place)) return 'other';
+  const isTrimmed = info.firstId === undefined || isBefore(place, info.firstId);
+  return isTrimmed || !isBefore(info.lastDeletedId, place) ? 'gone' : 'other';
+}
+
+function afterFork(from: StreamPosition, fork: Fork, { lastId }: StreamInfo): QueueBatch<StreamPosition> {
+  const { kept, after, before, unsure } = fork;
+  const hasTimes = isTime(from.id) && isTime(lastId);
+  // entries with a time before that of a lost one are old
+  const byTime = hasTimes && unsure > 0 ? (isBefore(lastId, before.place) ? lastId : before.place) : undefined;
+  const id = byTime ?? after?.place;
+  const peak = from.peak !== undefined && isBefore(from.id, from.peak) ? from.peak : from.id;
+  const position = {
+    ...beginningOf(from.stream, hasTimes ? from.epoch : from.epoch + 1),
+    ...(id !== undefined && { id, marks: kept }),
+    ...(hasTimes && { peak }),
+  };
+  return { entries: [], position, lost: reportOfFork('the stream', id, hasTimes || id === undefined ? 0 : unsure) };
+}
+
+function batchOf(
+  from: StreamPosition,
+  info: StreamInfo,
+  page: readonly StreamEntry[],
+  isFull: boolean,
+): QueueBatch<StreamPosition> {
+  const count = isFull ? countBefore(from, info) : info.added - page.length;
   const missing = count === null || from.count === null ? 0 : count - from.count;
+  const { stream, epoch } = from;
+  let { marks, peak } = from;
   const entries = page.map(([idBytes, bytes], i) => {
-    const id = idBytes.toString();
-    const fields = fieldsOf(bytes);
-    const position = { stream: from.stream, id, count: count === null ? null : count + i + 1, epoch: from.epoch };
+    const [id, print] = [idBytes.toString(), printOf(bytes)];
+    marks = marks.with(id, print);
+    if (peak !== undefined && isBefore(peak, id)) peak = undefined;
+    const position = { stream, id, count: count === null ? null : count + i + 1, epoch, peak, marks };
+    const { json, fields } = contentOf(bytes);
     return {
-      id: from.epoch === 0 ? id : `${id}.${from.epoch}`,
-      // as text, different invalid bytes would look the same, so they are passed on and the entry is skipped
-      json: bytes.find((part) => !isUtf8(part)) ?? fields['data'] ?? JSON.stringify(fields),
+      id: `${id}${epoch === 0 ? '' : `.${epoch}`}${peak === undefined ? '' : `.${print}`}`,
+      json,
       fields,
       position,
     };
@@ -120,30 +252,21 @@ function batchOf(from: StreamPosition, info: StreamInfo, page: readonly StreamEn
 }
 
 /** `list` has names and values in turn. */
-function fieldsOf(list: readonly Buffer[]): Record<string, string> {
+function contentOf(list: readonly Buffer[]): Required<Content> {
   const pairs: [string, string][] = [];
   for (let at = 0; at < list.length; at += 2) pairs.push([list[at]!.toString(), list[at + 1]!.toString()]);
-  return Object.fromEntries(pairs);
+  const fields = Object.fromEntries(pairs);
+  // as text, different invalid bytes would look the same, so they are passed on and the entry is skipped
+  return { json: list.find((part) => !isUtf8(part)) ?? fields['data'] ?? JSON.stringify(fields), fields };
 }
 
 /** How many entries were added before those that the stream has after the position. */
-function countBefore(
-  { id, count }: StreamPosition,
-  { added, length, firstId }: StreamInfo,
-  pageLength: number,
-): number | null {
-  if (pageLength < PAGE_ENTRIES) return added - pageLength;
+function countBefore({ id, count }: StreamPosition, { added, length, firstId }: StreamInfo): number | null {
   return isBefore(id, firstId!) ? added - length : count;
 }
 
-/** The stream has fewer entries than were read: it was deleted, or Redis has restarted from an older state. */
-function afterReset(from: StreamPosition, info: StreamInfo): SourceBatch<StreamPosition> {
-  const hasTimes = !isBefore(from.id, FIRST_TIME_ID) && (info === NO_STREAM || !isBefore(info.lastId, FIRST_TIME_ID));
-  const id = info !== NO_STREAM && isBefore(info.lastId, from.id) ? info.lastId : from.id;
-  const position = hasTimes
-    ? { ...from, id, count: null }
-    : { ...from, id: BEFORE_ALL, count: null, epoch: from.epoch + 1 };
-  return { entries: [], position, lost: REPLACED };
+function isTime(id: string): boolean {
+  return !isBefore(id, FIRST_TIME_ID);
 }
 
 function isBefore(id: string, other: string): boolean {

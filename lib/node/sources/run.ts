@@ -49,11 +49,12 @@ export class SourceRun {
   }
 
   get status(): SourceStatus {
-    const { failure, hasAnswered, lag } = this.#reader;
+    const { failure, hasAnswered, lag, caveat } = this.#reader;
     const { skipped, losses, notice } = this.#progress;
     const state =
       this.#waitsFor !== null ? 'waiting' : failure !== null ? 'retrying' : hasAnswered ? 'running' : 'starting';
-    const error = this.#waitsFor ?? (failure === null ? notice : this.#listener.describe(failure));
+    const remarks = caveat === undefined ? notice : [notice, caveat].filter(Boolean).join('. ');
+    const error = this.#waitsFor ?? (failure === null ? remarks : this.#listener.describe(failure));
     const node = this.#context.core.id;
     return { name: this.#name, node, state, lag: lag === null ? null : lag + this.#inFlight, error, skipped, losses };
   }
@@ -137,8 +138,11 @@ export class SourceRun {
 
   /** Stores the status whenever it has changed, so that every node can show it. */
   async #keepReporting(): Promise<never> {
-    for (let saved = ''; ; ) {
+    for (let saved = '', hadCaveat = false; ; ) {
       await delay(STATUS_INTERVAL_MS, undefined, { signal: this.#stopped.signal });
+      const { caveat } = this.#reader;
+      if (caveat !== undefined && !hadCaveat) this.#listener.warn(caveat, 'caveat');
+      hadCaveat = caveat !== undefined;
       const { status } = this;
       if (JSON.stringify(status) !== saved) await this.#checkpoints.saveStatus(status);
       saved = JSON.stringify(status);

@@ -3,6 +3,7 @@
  * folder is loaded only if a source is configured.
  */
 import type { SourceOptions } from '../../config/source.js';
+import { parseSourceUrl } from '../../config/source-url.js';
 import type { NodeContext } from '../node-context.js';
 import { channelOfSource, Replaced, readStatus } from './checkpoints.js';
 import type { Source } from './read-ahead.js';
@@ -25,7 +26,7 @@ export class Sources implements SourceList {
   static async load(context: NodeContext, warn: Warn): Promise<Sources> {
     const supervise = async (options: SourceOptions): Promise<Supervisor> => {
       const listener: RunListener = {
-        describe: (error) => describeFailure(error, 'url' in options ? options.url : ''),
+        describe: (error) => describeFailure(error, options),
         warn: (text, kind) => warn(`source ${options.name}: ${text}`, `source ${options.name} ${kind}`),
       };
       return new Supervisor(context, await sourceOf(options, listener), listener);
@@ -61,13 +62,13 @@ export class Sources implements SourceList {
 
 async function sourceOf(options: SourceOptions, listener: RunListener): Promise<Source> {
   if ('read' in options) return options;
-  const { name, channel, url } = options;
-  const warn = (text: string): void => listener.warn(text, 'missing');
+  const { name, channel } = options;
+  const settings = { url: parseSourceUrl(options.url), channel, warn: (text: string) => listener.warn(text, text) };
   if ('table' in options)
-    return { name, channel, read: await (await import('./postgres.js')).outboxReader(url, options.table, channel) };
+    return { name, channel, read: await (await import('./postgres.js')).outboxReader(options.table, settings) };
   if ('stream' in options)
-    return { name, channel, read: await (await import('./redis.js')).streamReader(url, options.stream, warn) };
-  return { name, channel, read: await (await import('./kafka.js')).topicReader(url, options.topic) };
+    return { name, channel, read: await (await import('./redis.js')).streamReader(options.stream, settings) };
+  return { name, channel, read: await (await import('./kafka.js')).topicReader(options.topic, settings) };
 }
 
 /** Starts and stops the runs of one source. */

@@ -8,11 +8,11 @@ export interface SourceStatus {
   readonly state: 'starting' | 'running' | 'retrying' | 'waiting';
   /** Entries that are not published yet; null while that is not known. */
   readonly lag: number | null;
-  /** Why the source is retrying or waiting. Otherwise the report of the last skipped entry or loss, if there was one. */
+  /** Why the source is retrying or waiting. Otherwise the last skipped entry or loss, and what the source cannot check. */
   readonly error: string | null;
   /** Entries that could not become messages. */
   readonly skipped: number;
-  /** How often the queue had dropped entries that were not read. */
+  /** How often the queue had dropped entries that were not read, or had gone back in its history. */
   readonly losses: number;
 }
 

@@ -1,0 +1,78 @@
+/** Takes the URL of a source apart. `URL` cannot, because the clients of queues also accept several hosts, or none. */
+import { unescape as unescapeText } from 'node:querystring';
+
+export interface QueueAddress {
+  /** Empty for the default. The path of a Unix socket begins with a slash. */
+  readonly host: string;
+  readonly port: number | undefined;
+}
+
+/** All parts are decoded. */
+export interface SourceUrl {
+  /** The option that says what to read. */
+  readonly key: 'table' | 'stream' | 'topic';
+  /** Whether the scheme asks for TLS. */
+  readonly isSecure: boolean;
+  readonly user: string;
+  readonly password: string;
+  readonly addresses: readonly QueueAddress[];
+  /** Without its first slash. */
+  readonly path: string;
+  readonly parameters: ReadonlyMap<string, string>;
+}
+
+const SCHEMES: readonly (readonly [scheme: RegExp, key: SourceUrl['key']])[] = [
+  // JDBC puts a word before the scheme, and SQLAlchemy the name of its driver after it
+  [/^(jdbc:)?postgres(ql)?(\+\w+)?$/, 'table'],
+  [/^(rediss?|valkeys?|(redis\+)?unix|redis\+socket)$/, 'stream'],
+  [/^kafkas?$/, 'topic'],
+];
+const SECURE_SCHEMES = ['rediss', 'valkeys', 'kafkas'];
+const PARTS = /^((?:jdbc:)?[\w+]+):(?:\/\/(?:([^/?#]*)@)?([^/?#]*))?([^?#]*)(?:\?([^#]*))?/i;
+const ADDRESS = /^(?:\[([\da-f:.]+)\]|([^:[\]\s]*))(?::(\d*))?$/i;
+const PORT_MAX = 65_535;
+
+/** @throws Error that names the part at fault. It quotes nothing, because a stray character may put a password into any part. */
+export function parseSourceUrl(url: unknown): SourceUrl {
+  const text = typeof url === 'string' ? url.trim().replace(/[\t\n\r]/g, '') : '';
+  const [, givenScheme = '', login = '', hosts = '', path = '', query = ''] = PARTS.exec(text) ?? [];
+  const scheme = givenScheme.toLowerCase();
+  const key = SCHEMES.find(([pattern]) => pattern.test(scheme))?.[1];
+  if (key === undefined) throw new Error('url must be a postgres://, redis:// or kafka:// URL');
+  const addresses = hosts.split(',').map(addressOf);
+  if (!addresses.every((address) => address !== null))
+    throw new Error(
+      login === '' && text.includes('@')
+        ? 'url has a password with /, ? or #, which must be percent-encoded'
+        : `url must have its host as NAME, NAME:PORT or [IPv6]:PORT, with a port up to ${PORT_MAX}, and commas between several`,
+    );
+  const [user = '', ...password] = login.split(':');
+  const isSocket = key === 'stream' && /unix|socket/.test(scheme);
+  const parameters = new Map(new URLSearchParams(query));
+  const parsed = {
+    key,
+    isSecure: SECURE_SCHEMES.includes(scheme),
+    user: decoded(user),
+    password: decoded(password.join(':')),
+    addresses: isSocket ? [{ host: decoded(path), port: undefined }] : addresses,
+    path: isSocket ? '' : decoded(path.replace(/^\//, '')),
+    parameters,
+  };
+  if (key === 'stream' && !/^\d*$/.test(parsed.path || (parameters.get('db') ?? '')))
+    throw new Error('url must have the number of a database as its path, or as its parameter db');
+  if (key === 'table' && !/^[\d,]*$/.test(parameters.get('port') ?? ''))
+    throw new Error('url must have a number as its parameter port');
+  return parsed;
+}
+
+export function addressOf(text: string): QueueAddress | null {
+  const match = ADDRESS.exec(text.trim());
+  if (match === null || Number(match[3]) > PORT_MAX || (match[2] === '' && match[3])) return null;
+  return { host: match[1] ?? decoded(match[2]!), port: match[3] ? Number(match[3]) : undefined };
+}
+
+/** A percent sign that encodes nothing stands for itself. */
+function decoded(text: string): string {
+  const result = unescapeText(text);
+  return result.includes('\ufffd') ? text : result;
+}

@@ -1,0 +1,166 @@
+/**
+ * The rule by which all sources tell whether a queue still has the history that they have read.
+ *
+ * An id or offset proves nothing, because a server hands it out again after a failover or a restore. So a position has marks: the
+ * place and a fingerprint of the newest entries that were read, and of ever fewer older ones. The history is the same as far as
+ * the queue still has those entries. Where it has others, it has forked, and reading continues after the last mark before that.
+ */
+import { crc32 } from 'node:zlib';
+
+export interface Mark {
+  /** The number of the entry among those that were read, from 1. */
+  readonly n: number;
+  /** Its id or offset. */
+  readonly place: string;
+  readonly print: string;
+}
+
+/**
+ * What a queue has at the place of a mark. `gone`: nothing, which a clean-up explains. `other`: another entry, or nothing where
+ * no clean-up could have removed it.
+ */
+export type MarkFinding = 'same' | 'gone' | 'other';
+
+export interface Fork {
+  /** The marks before the fork. */
+  readonly kept: Marks;
+  /** The newest of them. */
+  readonly after: Mark | undefined;
+  /** The first mark beyond the fork. */
+  readonly before: Mark;
+  /** How many entries were read between those two. They may be on either side. */
+  readonly unsure: number;
+}
+
+/** This many of the newest entries all have a mark. Beyond them, marks are up to an eighth of their age apart. */
+const DENSE_MARKS = 128;
+const AGE_PER_STEP = 8;
+/** New marks are thinned out when there are this many. */
+const MARKS_MAX = 768;
+export const MARKS_BYTES_MAX = 3_000;
+/** If the queue has these newest entries, the older ones are not looked up. */
+const FIRST_LOOK = 8;
+/** The length of the beginning that a place shares with the one before it is stored as one digit in this base. */
+const RADIX = 36;
+
+export function printOf(parts: readonly (string | Uint8Array)[]): string {
+  return parts.reduce((sum: number, part) => (part.length === 0 ? sum : crc32(part, sum)), 0).toString(RADIX);
+}
+
+/** The distances from the newest entry at which marks are kept, up to `ageMax`. */
+export function* agesOfMarks(ageMax: number): Generator<number> {
+  for (let age = 0; age <= ageMax; age += Math.floor(stepAt(age, DENSE_MARKS))) yield age;
+}
+
+/** What operators read of a fork. `repeated`: at most how many entries are delivered again. */
+export function reportOfFork(queue: string, resumesAfter: string | undefined, repeated: number): string {
+  const where = resumesAfter === undefined ? 'is read from its beginning' : `is read on after ${resumesAfter}`;
+  const risk = repeated > 0 ? `, and up to ${repeated} may be repeated` : '';
+  return `${queue} has gone back in its history, as after a failover or a restore, and ${where}; any entries that it lost before they were read are gone${risk}`;
+}
+
+/** Immutable. Successive ones share a list, so that an entry costs no copy. */
+export class Marks {
+  readonly #list: Mark[];
+  readonly #length: number;
+  /** How many entries were read. */
+  readonly #count: number;
+  #text: { readonly bytesMax: number; readonly text: string } | undefined;
+
+  /** `count`: the entries that were read without marks. */
+  static empty(count = 0): Marks {
+    return new Marks([], count);
+  }
+
+  /** A position that was stored has the text, and one that was not has the marks themselves. */
+  static from(saved: Marks | string): Marks {
+    if (saved instanceof Marks) return saved;
+    const [count, ...words] = saved.split(' ');
+    let last = { n: 0, place: '', print: '' };
+    const list = words.map((word) => {
+      const [rest, print, step = 1] = word.slice(1).split(',');
+      const place = last.place.slice(0, Number.parseInt(word[0]!, RADIX)) + rest;
+      last = { n: last.n + Number(step), place, print: print! };
+      return last;
+    });
+    return new Marks(list, Number(count));
+  }
+
+  private constructor(list: Mark[], count: number) {
+    this.#list = list;
+    this.#length = list.length;
+    this.#count = count;
+  }
+
+  /** Oldest first. */
+  get all(): Mark[] {
+    return this.#list.slice(0, this.#length);
+  }
+
+  get newest(): Mark | undefined {
+    return this.#list[this.#length - 1];
+  }
+
+  /** `step`: how many entries were read since the last mark, this one included. */
+  with(place: string, print: string, step = 1): Marks {
+    const isShared = this.#list.length === this.#length && this.#length < MARKS_MAX;
+    const list = isShared ? this.#list : thinned(this.all, DENSE_MARKS);
+    list.push({ n: this.#count + step, place, print });
+    return new Marks(list, this.#count + step);
+  }
+
+  /**
+   * Null if the history is the same. An entry may have been edited, or be equal to a lost one by chance, so the fork is put where
+   * the fewest findings contradict it.
+   */
+  async findFork(look: (marks: readonly Mark[]) => Promise<readonly MarkFinding[]>): Promise<Fork | null> {
+    const { all } = this;
+    let findings = all.length === 0 ? [] : await look(all.slice(-FIRST_LOOK));
+    if (findings.includes('same') && !findings.includes('other')) return null;
+    if (all.length > FIRST_LOOK) findings = await look(all);
+    let at = all.length;
+    for (let i = all.length - 1, score = 0, best = 0; i >= 0; i--) {
+      score += { other: 1, gone: 0, same: -1 }[findings[i]!];
+      if (findings[i] === 'other' && score > 0 && score >= best) [at, best] = [i, score];
+    }
+    const [after, before] = [all[at - 1], all[at]];
+    if (before === undefined) return null;
+    return { kept: new Marks(all.slice(0, at), before.n - 1), after, before, unsure: before.n - (after?.n ?? 0) - 1 };
+  }
+
+  /** Leaves out as many marks as it must, but never the newest. */
+  toText(bytesMax: number): string {
+    if (this.#text?.bytesMax === bytesMax) return this.#text.text;
+    for (let list = this.all, dense = DENSE_MARKS; ; dense /= 2) {
+      list = list.length > 2 || dense >= 1 ? thinned(list, dense) : list.slice(-1);
+      const text = [this.#count, ...list.map((mark, i) => wordOf(mark, list[i - 1]))].join(' ');
+      this.#text = { bytesMax, text };
+      if (text.length <= bytesMax || list.length <= 1) return text;
+    }
+  }
+
+  toJSON(): string {
+    return this.toText(MARKS_BYTES_MAX);
+  }
+}
+
+function stepAt(age: number, dense: number): number {
+  return age < dense ? 1 : (age * DENSE_MARKS) / (AGE_PER_STEP * dense);
+}
+
+/** Keeps the newest and the oldest mark, and between them those without which a step would be too long. */
+function thinned(list: readonly Mark[], dense: number): Mark[] {
+  const kept = list.slice(-1);
+  for (let i = list.length - 2; i >= 0; i--) {
+    const age = kept[0]!.n - list[i]!.n;
+    if (i === 0 || kept.at(-1)!.n - list[i - 1]!.n > stepAt(age, dense)) kept.push(list[i]!);
+  }
+  return kept.reverse();
+}
+
+function wordOf({ n, place, print }: Mark, last: Mark | undefined): string {
+  let shared = 0;
+  while (shared < Math.min(place.length, RADIX - 1) && place[shared] === last?.place[shared]) shared++;
+  const step = n - (last?.n ?? 0);
+  return `${shared.toString(RADIX)}${place.slice(shared)},${print}${step === 1 ? '' : `,${step}`}`;
+}

@@ -1,0 +1,136 @@
+/** Applies the rule of marks.ts to an outbox, whose rows the app may also delete and update. */
+import { isWithin, type ReadIds } from './id-gaps.js';
+import { agesOfMarks, type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
+import type { OutboxPage, OutboxTable } from './postgres-table.js';
+
+/** The positions of 1.0.0-rc.2 have only the first five fields. */
+export interface OutboxPosition extends ReadIds {
+  readonly table: string;
+  /** The file of the sequence, which changes when the sequence is restarted, and when the database is dumped and restored. */
+  readonly file: string;
+  /** Of the data of the row `last`. */
+  readonly digest: string;
+  /** The life of the server in which the marks were last checked. */
+  readonly life: string | undefined;
+  /** The highest id up to `last` that the table still had. */
+  readonly top: string;
+  /** The gaps up to this id have been waited for. */
+  readonly swept: string;
+  /** The columns that are part of the prints; undefined if the marks are yet to be made. */
+  readonly fields: string | undefined;
+  readonly marks: Marks;
+}
+
+export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'file' | 'digest'> &
+  Partial<OutboxPosition>;
+
+/** Marks that are far apart are counted as no more entries apart than this, so that the count stays exact as a number. */
+const STEP_MAX = 1e9;
+
+export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPosition {
+  const fields = String(table.fields);
+  const beginning = { last: '0', gaps: [], file: '', digest: '', life: undefined, top: '0', swept: '0' };
+  if (saved?.table !== table.name || saved.last === '0')
+    return { ...beginning, table: table.name, fields, marks: Marks.empty() };
+  const position = { ...beginning, top: saved.last, ...saved };
+  if (saved.fields === fields) return { ...position, fields, marks: Marks.from(saved.marks!) };
+  // without marks of these columns, only the data of the last row can be checked
+  return { ...position, fields: undefined, marks: Marks.empty(1).with(saved.last, printOf([saved.digest])) };
+}
+
+/** Compares a position with what a read from it has shown. */
+export class HistoryCheck {
+  readonly #table: OutboxTable;
+  readonly #position: OutboxPosition;
+  readonly #page: OutboxPage;
+  readonly #file: string;
+  readonly #top: bigint;
+  readonly #isSameLife: boolean;
+  /** A row has appeared where all were deleted. */
+  readonly #hasRefilled: boolean;
+  #hasUpdatedRows = false;
+  #mayBeReplaced = false;
+
+  constructor(table: OutboxTable, position: OutboxPosition, page: OutboxPage) {
+    const top = page.top?.id ?? '0';
+    this.#table = table;
+    this.#position = position;
+    this.#page = page;
+    this.#file = page.life.split(' ')[0]!;
+    this.#top = BigInt(top);
+    this.#isSameLife = position.life === undefined ? position.file === this.#file : position.life === page.life;
+    this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
+  }
+
+  /** `wasAway`: the table was not watched since the position. With `lost`, the read must be repeated. */
+  async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
+    const checked = { ...this.#position, file: this.#file, life: this.#page.life, top: String(this.#top) };
+    // without rows up to the position, there is nothing that could be new
+    const fork = this.#top === 0n ? null : await checked.marks.findFork((marks) => this.#look(marks));
+    if (fork === null) {
+      const position = await this.#withMarks(checked);
+      if (!this.#mayBeReplaced || !wasAway) return { position };
+      const doubt = `all rows of ${this.#table.name} that were checked have changed; if they were replaced rather than updated, the new ones up to the id ${checked.last} are missed`;
+      return { position, lost: doubt };
+    }
+    const { last, repeated } = await this.#resumptionAt(fork);
+    const lost = reportOfFork(this.#table.name, last === '0' ? undefined : `the id ${last}`, repeated);
+    const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
+    const digest = (await this.#table.printsOf([last])).get(last)?.digest ?? '';
+    const marks = last === '0' ? Marks.empty() : fork.kept;
+    return { position: { ...checked, last, gaps, digest, top: last, swept: last, marks }, lost };
+  }
+
+  async #look(marks: readonly Mark[]): Promise<MarkFinding[]> {
+    const rows = await this.#table.printsOf(marks.map(({ place }) => place));
+    const sequence = await this.#table.lastOfSequence();
+    const isCutOff = (id: bigint): boolean => {
+      if (id <= this.#top) return false;
+      if (this.#hasRefilled) return true;
+      if (typeof sequence === 'bigint') return id > sequence;
+      // a clean-up would hardly remove the newest rows, leave older ones, and coincide with a restart
+      return !this.#isSameLife && id <= BigInt(this.#position.top);
+    };
+    const findings = marks.map(({ place, print }): MarkFinding => {
+      const row = rows.get(place);
+      if (row === undefined) return isCutOff(BigInt(place)) ? 'other' : 'gone';
+      return print === (this.#position.fields === undefined ? printOf([row.digest]) : row.print) ? 'same' : 'other';
+    });
+    const last = BigInt(this.#position.last);
+    if (!this.#isSameLife || this.#hasRefilled || (typeof sequence === 'bigint' && sequence < last)) return findings;
+    // the same server loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
+    this.#hasUpdatedRows = findings.includes('other');
+    this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
+    if (this.#mayBeReplaced && this.#top < BigInt(this.#position.top)) return findings;
+    return findings.map((finding) => (finding === 'other' ? 'gone' : finding));
+  }
+
+  async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
+    const { last, file, top } = this.#position;
+    if (after === undefined && unsure > 0) {
+      // nothing is known of earlier rows, so they are taken for the old ones if most ids are still there
+      const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
+      return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
+    }
+    const known = kept.all.map(({ place }) => BigInt(place));
+    if (this.#isSameLife && this.#hasRefilled) known.push(BigInt(top));
+    // a transaction survives as a whole
+    if (after !== undefined && unsure > 0)
+      known.push(BigInt((await this.#table.endOfTransaction(after.place, before.place)) ?? 0));
+    const resumed = known.toSorted((a, b) => Number(a - b)).at(-1) ?? 0n;
+    const unknownUpTo = this.#top < BigInt(before.place) ? this.#top : BigInt(before.place) - 1n;
+    return { last: String(resumed), repeated: Math.min(unsure, Number(unknownUpTo - resumed)) };
+  }
+
+  /** If the position has no marks, or some are outdated, makes them from the rows that the table has now. */
+  async #withMarks(position: OutboxPosition): Promise<OutboxPosition> {
+    if (position.fields !== undefined && !this.#hasUpdatedRows) return position;
+    const ids = Array.from(agesOfMarks(Number(this.#top) - 1), (age) => String(this.#top - BigInt(age)));
+    let marks = this.#top === 0n ? Marks.empty().with(position.last, '') : Marks.empty();
+    for (const [id, { print }] of await this.#table.printsOf(ids)) {
+      const step = marks.newest === undefined ? 1 : Number(BigInt(id) - BigInt(marks.newest.place));
+      marks = marks.with(id, print, Math.min(step, STEP_MAX));
+    }
+    return { ...position, fields: String(this.#table.fields), marks };
+  }
+}
