@@ -1,18 +1,18 @@
 /**
- * The tests of the adapters and of the React hooks, with the lowest versions that package.json allows. `npm test` runs them with
- * the newest.
+ * The tests of the adapters, the React hooks and the sources, with the lowest versions that package.json allows. Elsewhere they
+ * run with the newest.
  */
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { cp, readFile, rm } from 'node:fs/promises';
+import { cp, readFile, rm, symlink } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import test from 'ava';
+import test, { type ExecutionContext } from 'ava';
 import { streamStore } from '../../lib/adapters/resumable-stream/index.js';
 import { createAdapter } from '../../lib/adapters/socket.io/index.js';
 import { client } from '../adapters/socket-io-servers.js';
@@ -42,36 +42,54 @@ function lowestOf(range: string): string {
   return `${major}.${minor}.${patch}`;
 }
 
-/** The tests of sources run only one version of these, as docs/support.md says. */
-const CLIENTS_OF_SOURCES = ['@platformatic/kafka', 'pg', 'redis'];
+/** Its lowest version is also the one that all other tests run. */
+const KAFKA = '@platformatic/kafka';
 
 test('the versions under test are the lowest that package.json allows', async (t) => {
   const [halod, oldest] = await Promise.all([packageIn(ROOT), packageIn(OLDEST)]);
   const ranges = { ...halod.dependencies, ...halod.peerDependencies };
-  const peers = Object.keys(halod.peerDependencies).filter((name) => !CLIENTS_OF_SOURCES.includes(name));
-  for (const name of [...peers, ...DEPENDENCIES]) t.is(oldest.dependencies[name], lowestOf(ranges[name]!), name);
+  const { version } = JSON.parse(await readFile(join(ROOT, 'node_modules', KAFKA, 'package.json'), 'utf8'));
+  const tested: Versions = { [KAFKA]: version, ...oldest.dependencies };
+  for (const name of [...Object.keys(halod.peerDependencies), ...DEPENDENCIES])
+    t.is(tested[name], lowestOf(ranges[name]!), name);
 });
 
-testWithOldest('the tests of the adapters and of the React hooks pass with the lowest versions', async (t) => {
+/** Runs ava in a copy of the build, from which Node finds the old packages first, and all others further up. */
+async function runWithOldest(t: ExecutionContext, args: readonly string[]): Promise<string> {
   t.timeout(300_000);
-  // from this copy, Node finds the old packages first, and all others further up
   const copy = join(OLDEST, 'dist');
   await rm(copy, { recursive: true, force: true });
   t.teardown(() => rm(copy, { recursive: true, force: true }));
-  for (const path of ['package.json', 'dist/lib', 'dist/test'])
+  for (const path of ['package.json', 'dist/lib', 'dist/test', 'dist/bench'])
     await cp(join(ROOT, path), join(copy, path), { recursive: true });
+  await symlink(join(ROOT, 'bench'), join(copy, 'bench'));
   t.true(createRequire(join(copy, 'package.json')).resolve('socket.io-adapter').startsWith(OLDEST));
-  const ava = [
-    join(ROOT, 'node_modules/.bin/ava'),
-    '--tap',
-    'dist/test/{adapters,react}/*.test.js',
-    '!**/*.long.test.js',
-  ];
+  const ava = [join(ROOT, 'node_modules/.bin/ava'), '--tap', ...args];
   const { stdout } = await promisify(execFile)(process.execPath, ava, { cwd: copy, timeout: 280_000 }).catch(
     (failure: { stdout: string; message: string }) => t.fail(`${failure.message}\n${failure.stdout}`),
   );
+  return stdout;
+}
+
+testWithOldest('the tests of the adapters and of the React hooks pass with the lowest versions', async (t) => {
+  const stdout = await runWithOldest(t, ['dist/test/{adapters,react}/*.test.js', '!**/*.long.test.js']);
   for (const file of ['socket-io', 'graphql', 'crossws', 'hocuspocus', 'opentelemetry', 'react'])
     t.regex(stdout, new RegExp(`^ok .*${file}`, 'm'));
+});
+
+testWithOldest('the tests of how sources connect and read pass with the lowest versions of pg and redis', async (t) => {
+  const titles = [
+    'a URL may',
+    'authority',
+    'refused login',
+    'half open',
+    'UTF-8',
+    'is named, and costs',
+    'Redis chooses',
+  ];
+  const matches = titles.flatMap((title) => ['--match', `*${title}*`]);
+  const stdout = await runWithOldest(t, ['dist/test/sources/{postgres,redis}.long.test.js', ...matches]);
+  for (const title of titles) t.regex(stdout, new RegExp(`^ok .*${title}`, 'm'));
 });
 
 // the other tests need features of Socket.IO 4.6
