@@ -76,7 +76,7 @@ export type ClientMessage =
 
 /**
  * `size`, `age`: retention removed the messages. `overflow`: the reader is too slow. `unknown`: no node knows the position.
- * `lost`: the nodes that stored the messages are gone. `reset`: not used yet.
+ * `lost`: the nodes that stored the messages are gone. `reset`: the channel was cleared before messages that the reader has.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 

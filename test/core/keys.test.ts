@@ -1,74 +1,12 @@
 /** Keys outlive retention and faults, and removed keys stay removed. */
 import test from 'ava';
-import type { HistoryResult } from '../../lib/core/api.js';
-import type { ChannelsOptions } from '../../lib/core/channel/options.js';
 import { statePage } from '../../lib/core/history/state-pages.js';
-import type { AppendResult } from '../../lib/core/types.js';
-import { type NewMessage, shownFieldsOf } from '../../lib/wire/entry.js';
-import { TestCluster, type TestNode } from './cluster.js';
-
-const SHORT: Partial<ChannelsOptions> = {
-  history: { messages: 2, bytes: 1_000_000, ageMs: 5_000 },
-  emptyChannelTtlMs: 10_000,
-  formerHolderMs: 20_000,
-};
-
-class Cluster extends TestCluster {
-  readonly channels: Partial<ChannelsOptions>;
-
-  constructor(count: number, channels: Partial<ChannelsOptions> = {}) {
-    super();
-    this.channels = { ...SHORT, ...channels };
-    this.startAll(count, { channels: this.channels, slots: 16 });
-    this.run(1_000);
-  }
-
-  get live(): TestNode[] {
-    return this.nodes.filter(({ alive }) => alive);
-  }
-
-  add(records?: Iterable<Uint8Array>): TestNode {
-    const seeds = this.live.slice(0, 1).map(({ index }) => index);
-    const node = this.start({ seeds, channels: this.channels, slots: 16, ...(records && { records }) });
-    this.runUntil(() => this.agreed(this.live.length), 60_000);
-    return node;
-  }
-
-  ownerOf(channel: string): TestNode {
-    return this.live.find(({ core }) => core.channels.isReadable(channel))!;
-  }
-
-  set(key: string, data: unknown, fields: Partial<NewMessage> = {}, node = this.live[0]!): AppendResult {
-    const sent = this.publish(node, 'room', data, undefined, undefined, { key, ...fields });
-    this.runUntil(() => sent.result !== undefined, 10_000);
-    return sent.result!;
-  }
-
-  page(node: TestNode, after: string, channel = 'room'): HistoryResult {
-    const pages: HistoryResult[] = [];
-    node.core.history(channel, after, 1, (result) => void (result.ok && pages.push(result.value)), this.now);
-    this.runUntil(() => pages.length > 0, 5_000);
-    return pages[0]!;
-  }
-
-  state(node = this.live[0]!, channel = 'room'): Record<string, unknown> {
-    const values: Record<string, unknown> = {};
-    for (let after = 'state'; ; ) {
-      const { entries, hasMore } = this.page(node, after, channel);
-      for (const { key, data } of entries) {
-        if (data === 'null') delete values[key!];
-        else values[key!] = JSON.parse(data as string);
-      }
-      if (!hasMore) return values;
-      after = `state-${shownFieldsOf(entries.at(-1)!)!.version}`;
-    }
-  }
-}
-
-const codeOf = (result: AppendResult) => (result.ok ? 'ok' : result.code);
+import type { NewMessage } from '../../lib/wire/entry.js';
+import type { TestNode } from './cluster.js';
+import { codeOf, KeyedCluster } from './keyed-cluster.js';
 
 test('values outlive the count and the age of history, and then every node that first held them', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   for (const [key, value] of [
     ['a', 1],
     ['b', 2],
@@ -89,7 +27,7 @@ test('values outlive the count and the age of history, and then every node that 
 });
 
 test('a state that needs many pushes and pages reaches a new node, and comes back from a backup', (t) => {
-  const cluster = new Cluster(1);
+  const cluster = new KeyedCluster(1);
   const wanted = Object.fromEntries(Array.from({ length: 2_500 }, (_, i) => [`k${i}`, `${i}`.padEnd(400, '.')]));
   const [first] = cluster.nodes;
   for (const [key, value] of Object.entries(wanted)) cluster.publish(first!, 'room', value, key, undefined, { key });
@@ -105,7 +43,7 @@ test('a state that needs many pushes and pages reaches a new node, and comes bac
 });
 
 test('a node that comes back with old values brings back no removed key', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   cluster.set('gone', 1);
   cluster.set('changed', 1);
   cluster.run(7_000);
@@ -121,7 +59,7 @@ test('a node that comes back with old values brings back no removed key', (t) =>
 });
 
 test('both sides of a split keep their values, and the later one of a key wins', (t) => {
-  const cluster = new Cluster(2);
+  const cluster = new KeyedCluster(2);
   const [a, b] = cluster.nodes as [TestNode, TestNode];
   cluster.set('removed', 0);
   cluster.cut(a, b);
@@ -147,7 +85,7 @@ test('both sides of a split keep their values, and the later one of a key wins',
 });
 
 test('a former holder gives up its values, and gets the present ones when it is a holder again', (t) => {
-  const cluster = new Cluster(2, { copies: 2 });
+  const cluster = new KeyedCluster(2, { copies: 2 });
   const rooms = Array.from({ length: 24 }, (_, i) => `room${i}`);
   const setAll = (data: number) => {
     for (const room of rooms) cluster.publish(cluster.nodes[0]!, room, data, undefined, undefined, { key: `k${data}` });
@@ -169,7 +107,7 @@ test('a former holder gives up its values, and gets the present ones when it is 
 });
 
 test('at the limit a new key is refused, but a key may change or make room', (t) => {
-  const cluster = new Cluster(1, { keyLimits: [{ pattern: '*', keys: 2 }] });
+  const cluster = new KeyedCluster(1, { keyLimits: [{ pattern: '*', keys: 2 }] });
   const codes = [
     ['a', 1],
     ['b', 1],
@@ -186,7 +124,7 @@ test('at the limit a new key is refused, but a key may change or make room', (t)
 });
 
 test('a full node evicts messages but no value, and refuses keys beyond half its memory', (t) => {
-  const cluster = new Cluster(1, {
+  const cluster = new KeyedCluster(1, {
     historyBytesPerNode: 400_000,
     history: { messages: 1_000, bytes: 1e6, ageMs: 1e6 },
   });
@@ -200,7 +138,7 @@ test('a full node evicts messages but no value, and refuses keys beyond half its
 });
 
 test('of two publishes with ifAbsent one is stored, and its retry succeeds too', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   const claim = (user: string) => codeOf(cluster.set('editor', user, { ifAbsent: true, user, explicitId: user }));
   t.deepEqual(['ann', 'bob', 'ann'].map(claim), ['ok', 'exists', 'ok']);
   cluster.set('editor', null);
@@ -208,7 +146,7 @@ test('of two publishes with ifAbsent one is stored, and its retry succeeds too',
 });
 
 test('a key that lasts while its user is connected survives the owner, and goes with the last connection', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   const owner = cluster.ownerOf('room');
   const other = cluster.live.find((node) => node !== owner)!;
   const tabs = [0, 1].map(() => cluster.connect(other, 'ann', { relay: true }).session);
@@ -227,7 +165,7 @@ test('a key that lasts while its user is connected survives the owner, and goes 
 });
 
 test('deleting a message removes its key, and deleting all clears the state, even if they have left the history', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   const remove = (id: string | null) => {
     cluster.publish(cluster.live[0]!, 'room', id, undefined, 'deletion');
     cluster.run(100);
@@ -244,7 +182,7 @@ test('deleting a message removes its key, and deleting all clears the state, eve
 
 /** One node with a channel of this many keys, nearly all of which have left the history. */
 function withManyKeys(count: number) {
-  const cluster = new Cluster(1, { keyLimits: [{ pattern: '*', keys: count }] });
+  const cluster = new KeyedCluster(1, { keyLimits: [{ pattern: '*', keys: count }] });
   const { core } = cluster.live[0]!;
   const send = (data: unknown, id?: string, kind?: 'deletion', fields?: Partial<NewMessage>) =>
     cluster.publish(cluster.live[0]!, 'room', data, id, kind, fields);
@@ -283,7 +221,7 @@ test('among many keys, a deletion finds the one with its id, unless that was set
 });
 
 test('the state shows the committed value while a newer one waits for its copies', (t) => {
-  const cluster = new Cluster(3);
+  const cluster = new KeyedCluster(3);
   cluster.set('a', 1);
   cluster.run(100);
   const owner = cluster.ownerOf('room');
@@ -295,7 +233,7 @@ test('the state shows the committed value while a newer one waits for its copies
 });
 
 test('old removals are forgotten, and with the last one the channel', (t) => {
-  const cluster = new Cluster(1, { removedKeyTtlMs: 20_000 });
+  const cluster = new KeyedCluster(1, { removedKeyTtlMs: 20_000 });
   cluster.set('a', 1);
   cluster.set('a', null);
   cluster.run(120_000);
@@ -303,7 +241,7 @@ test('old removals are forgotten, and with the last one the channel', (t) => {
 });
 
 test('keys are refused while an old node has only failed', (t) => {
-  const cluster = new Cluster(2);
+  const cluster = new KeyedCluster(2);
   const old = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16, release: '1.0.0-rc.1' });
   cluster.runUntil(() => cluster.agreed(3), 20_000);
   cluster.kill(old);
@@ -317,7 +255,7 @@ for (const [what, isPartial, ageMs] of [
   ['a lost log with only kept values', false, 1_000],
 ] as const) {
   test(`when ${what} comes back, readers load the state again, and other channels have no new gap`, (t) => {
-    const cluster = new Cluster(3, { history: { messages: 10, bytes: 1_000_000, ageMs }, copies: 1, acks: 1 });
+    const cluster = new KeyedCluster(3, { history: { messages: 10, bytes: 1_000_000, ageMs }, copies: 1, acks: 1 });
     const [first, second, lost] = cluster.nodes as [TestNode, TestNode, TestNode];
     const names = Array.from({ length: 60 }, (_, i) => `room${i}`).filter((name) => cluster.ownerOf(name) === lost);
     const readers = names.flatMap((channel, i) =>
@@ -375,7 +313,7 @@ for (const [what, isPartial, ageMs] of [
 }
 
 test('a copy that falls behind the history gets the values that it lacks, and not all again', (t) => {
-  const cluster = new Cluster(3, { history: { messages: 50, bytes: 1_000_000, ageMs: 3_600_000 } });
+  const cluster = new KeyedCluster(3, { history: { messages: 50, bytes: 1_000_000, ageMs: 3_600_000 } });
   const owner = cluster.ownerOf('room');
   const setAtOnce = (from: number, count: number): void => {
     for (let i = from; i < from + count; i++) cluster.publish(owner, 'room', i, undefined, undefined, { key: `k${i}` });
@@ -398,7 +336,7 @@ test('a copy that falls behind the history gets the values that it lacks, and no
 
 test('a channel with keys counts as memory itself, and all of it is freed with its last key', (t) => {
   const bytesOf = (channelOf: (i: number) => string) => {
-    const cluster = new Cluster(1, { removedKeyTtlMs: 20_000 });
+    const cluster = new KeyedCluster(1, { removedKeyTtlMs: 20_000 });
     const [node] = cluster.nodes;
     const setAll = (data: unknown, waitMs: number) => {
       for (let i = 10; i < 60; i++) cluster.publish(node!, channelOf(i), data, undefined, undefined, { key: `k${i}` });
@@ -413,7 +351,7 @@ test('a channel with keys counts as memory itself, and all of it is freed with i
 });
 
 test('on a node whose keys take all they may, cleared values make room at once for another channel', (t) => {
-  const cluster = new Cluster(1, { historyBytesPerNode: 2_000_000 });
+  const cluster = new KeyedCluster(1, { historyBytesPerNode: 2_000_000 });
   const [node] = cluster.nodes;
   const set = (channel: string, key: string) => cluster.publish(node!, channel, 1, undefined, undefined, { key });
   const first = Array.from({ length: 2_000 }, (_, i) => set('room', `k${i}`));

@@ -26,7 +26,7 @@ interface PublisherProgress {
 
 /** Where and when a message with an id of its own was stored. */
 interface KnownId {
-  /** '' if that is unknown; null for a deletion, whose id no clearing frees. */
+  /** Null for a deletion, whose id no clearing frees. '' if any gap frees it: the log is unknown, or the message has a key. */
   readonly log: string | null;
   readonly time?: number;
 }
@@ -148,7 +148,7 @@ export class ChannelReader {
       remember(
         this.#ids,
         identityOf(m.user, m.id),
-        { log: m.delete ? null : log, time: m.time },
+        { log: m.delete ? null : m.key ? '' : log, time: m.time },
         CLIENT_LIMITS.idsPerChannel,
       );
     return position;

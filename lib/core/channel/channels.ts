@@ -126,7 +126,7 @@ export class Channels {
     this.#formerSlots.finish();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
-    if (gained.length > 0) this.#owner.onGained(this.#ports.timeAt(now) + (this.#ports.aheadMs?.() ?? 0));
+    if (gained.length > 0) this.#owner.onGained(now, this.#ports.aheadMs?.() ?? 0);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);

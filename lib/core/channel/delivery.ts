@@ -103,11 +103,11 @@ export class Delivery {
   }
 
   /** Readers of the channel miss entries that will not come. */
-  addGap(channel: Channel, now: number): void {
+  addGap(channel: Channel, now: number, reason = channel.removalReason): void {
     if (channel === this.#outgoingChannel) this.#flushOutgoing(now);
     // entries that are missing in several logs make one gap
     if (!this.#gaps.has(channel)) this.#gapCount++;
-    this.#gaps.set(channel, { reason: channel.removalReason, position: channel.head() });
+    this.#gaps.set(channel, { reason, position: channel.head() });
   }
 
   #reportGap(channel: Channel, now: number): void {
@@ -186,7 +186,7 @@ export class Delivery {
       // if readers lack the channel's previous entry in this log, retention has removed it
       if (channel.setDelivered(part, previous)) this.addGap(channel, now);
       // readers may drop newer messages when they get this clearing, and may have skipped some whose ids it has freed
-      if (stamp === channel.clearedStamp && stamp < channel.deliveredStamp) this.addGap(channel, now);
+      if (stamp === channel.clearedStamp && stamp < channel.deliveredStamp) this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
         channel.setDelivered(part, s, stamp);

@@ -59,8 +59,8 @@ export class Owner {
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
-  /** No entry that an earlier owner has appended has a higher stamp, even if its clock is ahead. */
-  #earlierOwnersStamp = 0;
+  /** Earlier owners have appended nothing later than this, even by their clocks. */
+  #takenOverAt = Number.NEGATIVE_INFINITY;
   /** The bound keys that were set since the last `takeBound`. */
   #bound: Entry[] = [];
 
@@ -111,9 +111,9 @@ export class Owner {
     return this.#isPaused;
   }
 
-  /** This node has got slots. `time`: the latest that any node's clock shows now. */
-  onGained(time: number): void {
-    this.#earlierOwnersStamp = Math.floor(time) * STAMPS_PER_MS;
+  /** This node has got slots. `aheadMs`: how far the clock of another node is ahead, at most. */
+  onGained(now: number, aheadMs: number): void {
+    this.#takenOverAt = now + aheadMs;
   }
 
   takeBound(): readonly Entry[] {
@@ -200,7 +200,7 @@ export class Owner {
     const slot = this.#store.slot(channel.slot.number);
     const { key, kind, while: lasts } = request.entry;
     // it must outrank an entry that the earlier owner could not commit, and that may still turn up
-    if (key !== undefined || kind === 'deletion') slot.raiseStamp(this.#earlierOwnersStamp);
+    if (key !== undefined || kind === 'deletion') slot.raiseStamp(this.#store.stampAt(this.#takenOverAt));
     if (lasts !== undefined) this.#bound.push(request.entry);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
     this.#store.append(log, channel, request.entry, now, request.firstTriedAt);

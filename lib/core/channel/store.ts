@@ -284,10 +284,18 @@ export class ChannelStore {
         known !== null && !log.isOwn && (known === 'removed' || !this.entries.at(known).isOfLog(log.id));
       this.keys.onAdded(this.entries.at(address), isDisputed, now);
     }
+    // an entry that turns out to be the duplicate may be the value of another key, if an app has given two messages one id
+    if (typeof known === 'number' && this.entries.at(known).isDuplicate && this.entries.at(known).hasTags)
+      this.#disputeUnlessCleared(channel, known, now);
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     if (entry.isDeletion || channel.hasDeletions || channel.isCleared(entry))
       this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
+  }
+
+  #disputeUnlessCleared(channel: Channel, address: number, now: number): void {
+    const entry = this.entries.at(address);
+    if (!channel.isCleared(entry)) this.keys.onAdded(entry, true, now);
   }
 
   /** The entry as readers and copies may see it; valid until the next entry is read. */
@@ -399,19 +407,14 @@ export class ChannelStore {
     return first !== undefined && (!channel.slot.isServed || this.entries.isDelivered(channel, first));
   }
 
-  /** Removes the oldest entry of the channel. `mayBeVoid`: no node may have acknowledged it, so its id does not stay taken. */
-  removeFirst(channel: Channel, reason: GapReason, now: number, mayBeVoid = false): void {
+  /** Removes the oldest entry of the channel. Unless `freesId`, its id stays taken for a while. */
+  removeFirst(channel: Channel, reason: GapReason, now: number, freesId = false): void {
     const address = channel.at(0)!;
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
-    const freesId = mayBeVoid || this.isBeatenClaim(channel, address);
+    const isFree = freesId || this.isBeatenClaim(channel, address);
     const entry = this.entries.at(address);
-    this.deduplicator.onEntryRemoved(
-      channel,
-      entry,
-      freesId ? 'free' : reason === 'size' ? 'pass on' : 'remember',
-      now,
-    );
+    this.deduplicator.onEntryRemoved(channel, entry, isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember', now);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
@@ -427,8 +430,9 @@ export class ChannelStore {
     let hadUndelivered = false;
     while (channel.length > 0 && this.entries.stampOf(channel.at(0)!) <= stamp) {
       hadUndelivered ||= !this.mayRemoveFirst(channel);
-      // the node that has removed it sends its id if that is still taken
-      this.removeFirst(channel, 'size', now, true);
+      // a claim may have been beaten by one of the missed entries; if it has won, the sender passes its id on
+      const { stamp: first, tagged } = this.entries.at(channel.at(0)!);
+      this.removeFirst(channel, 'size', now, first < this.stampAt(now - this.options.idTtlMs) || tagged?.ifAbsent);
       this.deletions.onDiscarded();
     }
     channel.raiseRemovedStamp(stamp);

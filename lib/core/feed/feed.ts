@@ -11,6 +11,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { mergePositions, type Position, shortened, withoutLost } from '../../wire/position.js';
 import { Audience, type FanOut } from '../audience.js';
+import { hashOfId } from '../memory/known-ids.js';
 import type { Entry, Gap } from '../types.js';
 import type { FeedReader } from './reader.js';
 
@@ -51,6 +52,8 @@ export class Feed {
   hadEphemeral = false;
   /** Seed for the hashes of delivered ids. A new seed makes the feed forget them, as new readers may lack those messages. */
   idSeed = 0;
+  /** After a gap the owner may take the id of a keyed message as new, and dropping that would leave readers with the wrong value. */
+  #gapCount = 0;
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
@@ -189,7 +192,13 @@ export class Feed {
     if (cursor.size > LIMITS.positionLogsMax) this.#cursor = new Map(shortened(cursor));
   }
 
+  /** The hash by which the feed recognises a message that it has delivered. */
+  hashOf({ channel, user, id, key }: Entry): number {
+    return hashOfId(channel, user, id, key === undefined ? this.idSeed : ~this.idSeed ^ (this.#gapCount << 20));
+  }
+
   deliverGap(gap: Gap): void {
+    this.#gapCount++;
     this.cursor = withoutLost(this.#cursor, gap.position);
     this.advanceTo(gap.position);
     const position = new Map(gap.position);

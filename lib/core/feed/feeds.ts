@@ -10,7 +10,7 @@ import { formatPosition, type Position, parsePosition } from '../../wire/positio
 import type { RoutingMessage } from '../../wire/routing.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { FanOut } from '../audience.js';
-import { hashOfId, RecentIds } from '../memory/known-ids.js';
+import { RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
 import { COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
@@ -288,13 +288,13 @@ export class Feeds {
     if (entry.kind === 'ephemeral') return feed.deliverEphemeral(entry);
     // an ephemeral message whose data was not valid
     if (entry.s === 0) return;
-    let hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
+    let hash = feed.hashOf(entry);
     if (feed.mayHaveDuplicates && this.#delivered.has(hash))
       return feed.deliverPosition(parsePosition(positionAfter(entry)));
     if (idToDelete(entry) === null) {
       // the channel was cleared, so its ids are free again
       feed.idSeed = ++this.#lastIdSeed;
-      hash = hashOfId(entry.channel, entry.user, entry.id, feed.idSeed);
+      hash = feed.hashOf(entry);
     }
     this.#delivered.add(hash);
     feed.deliver(entry);

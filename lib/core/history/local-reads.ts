@@ -212,10 +212,11 @@ export class LocalReads {
     const reading = new Reading(this.#store, channel, position, isEdited);
     let i = this.#startAfter(channel, position);
     for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
-      if (reading.isAfterHole(i) || reading.isLateClearing(i)) {
+      const isAfterHole = reading.isAfterHole(i);
+      if (isAfterHole || reading.isLateClearing(i)) {
         // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
         if (reading.entries.length > 0) break;
-        reason ??= channel.removalReason;
+        reason ??= isAfterHole ? channel.removalReason : 'reset';
         afterGap = new Map(reading.skipHole(i));
       }
       reading.add(i);

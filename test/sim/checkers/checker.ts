@@ -289,7 +289,7 @@ export class HistoryChecker {
       const isReceived = gap.position === undefined ? reader.has(message) : reader.hadBefore(message, gap);
       if (isReceived || !covers(gap, message)) continue;
       missed++;
-      if (this.#mayBeRemoved(messages, message, gap)) return;
+      if (gap.reason === 'reset' ? messages.mayBeDeleted(message) : this.#mayBeRemoved(messages, message, gap)) return;
     }
     if (missed === 0 && this.#options.retention !== undefined) this.verdict.counts.spuriousGaps++;
     else {

@@ -4,7 +4,7 @@ import { brokenRules, SCENARIOS } from './scenarios/all.js';
 
 for (const scripted of SCENARIOS) {
   const { name, excused, mustFail } = scripted;
-  const exception = excused === undefined ? '' : ` except "${excused.rule}", because ${excused.why}`;
+  const exception = excused === undefined ? '' : ` except "${excused.rules.join(', ')}", because ${excused.why}`;
   // with `mustFail`, the name says what to expect
   const expected = mustFail === undefined ? `: no rule is broken${exception}` : '';
   test.serial(`${name}${expected}`, async (t) => {

@@ -25,24 +25,26 @@ export const SCENARIOS: readonly ScriptedScenario[] = [
 ];
 
 /**
- * Runs a scenario and returns what is wrong, without the excused rule. A mutant, which has a deliberate bug, may fail before the
+ * Runs a scenario and returns what is wrong, without the excused rules. A mutant, which has a deliberate bug, may fail before the
  * intended situation occurs, so `checkSituation` only applies to the original.
  */
 export function brokenRules(scripted: ScriptedScenario, product: 'original' | 'mutant' = 'original'): string[] {
   const history: HistoryEvent[] = [];
   const outcome = runDelivery(scripted.scenario, { history });
-  const excused = scripted.excused?.rule;
+  const excused = scripted.excused?.rules ?? [];
   const rules = new Set(outcome.violations.map(({ rule }) => rule));
   if (scripted.mustFail !== undefined)
     return scripted.mustFail.some((rule) => rules.has(rule)) ? [] : ['the checkers did not report the expected loss'];
-  const broken = outcome.violations.filter(({ rule }) => rule !== excused).map(({ rule, what }) => `${rule}: ${what}`);
+  const broken = outcome.violations
+    .filter(({ rule }) => !excused.includes(rule))
+    .map(({ rule, what }) => `${rule}: ${what}`);
   const problem = scripted.check?.(outcome, history);
   if (problem !== undefined) broken.push(problem);
   if (product === 'mutant') return broken;
   const missing = scripted.checkSituation?.(outcome, history);
   if (missing !== undefined) broken.push(missing);
-  if (excused !== undefined && !rules.has(excused))
-    broken.push(`the scenario no longer breaks the rule ${excused}: remove \`excused\``);
+  for (const rule of excused)
+    if (!rules.has(rule)) broken.push(`the scenario no longer breaks the rule ${rule}: remove it from \`excused\``);
   return broken;
 }
 
@@ -52,7 +54,7 @@ export function runScenarios(print: (line: string) => void): boolean {
     const broken = brokenRules(scripted);
     if (broken.length > 0) failed++;
     const { excused } = scripted;
-    const note = excused === undefined ? '' : ` (but ${excused.rule}: ${excused.why})`;
+    const note = excused === undefined ? '' : ` (but ${excused.rules.join(', ')}: ${excused.why})`;
     print(`${broken.length === 0 ? '✔' : '✘'} ${scripted.name}${note}`);
     for (const what of broken.slice(0, 5)) print(`    ${what.slice(0, 300)}`);
   }

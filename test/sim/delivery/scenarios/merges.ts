@@ -190,8 +190,8 @@ export const MERGES: readonly ScriptedScenario[] = [
       counts.gaps > CLIENTS.length ? `${counts.gaps} gaps, more than there are clients` : undefined,
     checkSituation: ({ counts }) => (counts.gaps > 0 ? undefined : 'no reader got a gap'),
     excused: {
-      rule: 'unlisted',
-      why: 'a message that retention removed on one side is not taken from the other side, or readers would get it twice',
+      rules: ['unlisted', 'removed-early'],
+      why: 'what retention removed on one side is removed on the other too, or readers would get it twice, or after its deletion',
     },
   },
 ];

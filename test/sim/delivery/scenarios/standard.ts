@@ -24,7 +24,7 @@ export interface ScriptedScenario {
   /** Set if more nodes fail than halod promises to survive. Then the checkers must report that one of these rules is broken. */
   readonly mustFail?: readonly string[];
   /** A rule that the scenario breaks by design, and why that is better than keeping it. */
-  readonly excused?: { readonly rule: string; readonly why: string };
+  readonly excused?: { readonly rules: readonly string[]; readonly why: string };
 }
 
 export interface SetupOptions {

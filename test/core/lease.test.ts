@@ -1,0 +1,89 @@
+/** An owner that may have been replaced neither reads nor writes. */
+import test from 'ava';
+import type { TestNode } from './cluster.js';
+import { codeOf, KeyedCluster } from './keyed-cluster.js';
+
+const ROOMY = { history: { messages: 100, bytes: 5_000, ageMs: 3_600_000 } };
+
+function withOwner() {
+  const cluster = new KeyedCluster(3, ROOMY);
+  cluster.set('key', 'old');
+  cluster.run(100);
+  const owner = cluster.ownerOf('room');
+  return { cluster, owner, other: cluster.live.find((node) => node !== owner)! };
+}
+
+/** The values that a read gets within a second; undefined if it gets none. */
+function readWithin(cluster: KeyedCluster, node: TestNode, meanwhile = () => cluster.run(1_000)) {
+  let data: unknown[] | undefined;
+  const answer: Parameters<typeof node.core.history>[3] = (result) => {
+    if (result.ok) data = result.value.entries.map((entry) => JSON.parse(entry.data as string));
+  };
+  node.core.history('room', 'state', 1, answer, cluster.now);
+  meanwhile();
+  return data;
+}
+
+test('an owner that is cut off stops reading before the others replace it', (t) => {
+  const { cluster, owner, other } = withOwner();
+  cluster.isolate(owner);
+  cluster.runUntil(() => other.core.placement.table.iteration !== owner.core.placement.table.iteration, 10_000);
+  t.is(readWithin(cluster, owner), undefined);
+  t.is(codeOf(cluster.set('key', 'late', {}, owner)), 'copies');
+});
+
+test('an owner that wakes refuses what has waited, and answers reads only with what was written meanwhile', (t) => {
+  const { cluster, owner, other } = withOwner();
+  cluster.isolate(owner);
+  owner.alive = false;
+  cluster.run(5_000);
+  cluster.set('key', 'new', {}, other);
+  owner.alive = true;
+  const late = cluster.publish(owner, 'room', 'late', undefined, undefined, { key: 'key' });
+  t.deepEqual(
+    readWithin(cluster, owner, () => cluster.rejoin()),
+    ['new'],
+  );
+  t.is(codeOf(late.result!), 'copies');
+});
+
+test('a claim that a cut-off owner could not commit loses against the one that its successor has granted', (t) => {
+  const { cluster, owner, other } = withOwner();
+  const claim = (user: string, node: TestNode) =>
+    codeOf(cluster.set('lock', user, { ifAbsent: true, user, explicitId: 'claim' }, node));
+  cluster.isolate(owner);
+  t.is(claim('ann', owner), 'timeout');
+  cluster.run(5_000);
+  t.is(claim('bob', other), 'ok');
+  cluster.rejoin();
+  cluster.send('the log of the first owner goes on');
+  t.deepEqual([claim('ann', owner), claim('bob', owner)], ['exists', 'ok']);
+  t.is(cluster.state()['lock'], 'bob');
+});
+
+test('the last node of a cluster still reads if it knows that the others are not running', (t) => {
+  const { cluster, owner } = withOwner();
+  for (const node of cluster.live) if (node !== owner) cluster.kill(node);
+  cluster.run(10_000);
+  t.deepEqual(readWithin(cluster, owner), ['old']);
+});
+
+test('in a healthy cluster, a read at the owner waits for no other node', (t) => {
+  const { cluster, owner } = withOwner();
+  for (let i = 0; i < 50; i++) {
+    cluster.run(137);
+    t.deepEqual(
+      readWithin(cluster, owner, () => undefined),
+      ['old'],
+    );
+  }
+});
+
+test('a publisher that was idle for longer than nodes remember it is told so while a node is down', (t) => {
+  const cluster = new KeyedCluster(3, { publisherTtlMs: 5_000 });
+  const send = (seq: number) => codeOf(cluster.send('hello', { explicitId: '', publisher: 'publisher', seq }));
+  t.is(send(1), 'ok');
+  cluster.kill(cluster.live.find((node) => node !== cluster.ownerOf('room'))!);
+  cluster.run(15_000);
+  t.is(send(2), 'publisher-unknown');
+});
