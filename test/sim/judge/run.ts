@@ -86,10 +86,10 @@ class JudgeRun {
       if (isBusy())
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
       this.#lookAfter(SETTLE_MS);
-      if (scenario.rests) this.#lookAfter(REST_MS);
+      if (scenario.rests) this.#rest();
       const limitsOf = (channel: string) => ({
         ...ruleOf(options, channel).history,
-        keyAgeMs: (options.keyLimits.find(({ pattern }) => pattern === channel) as { keyAge?: number })?.keyAge,
+        keyAgeMs: options.keyLimits.find(({ pattern }) => pattern === channel)?.keyAge,
       });
       const settings = { acks: options.acks, nodes, memoryBytes: options.historyBytesPerNode, limitsOf };
       this.#violations.push(...judge(history, { ...settings, noticeMs: NOTICE_MS[timing], meetMs: MEET_MS }));
@@ -211,6 +211,21 @@ class JudgeRun {
     const outage = { kind, nodes: hosts.map(String), from: this.#time, to: NEVER };
     this.#callers.history.outages.push(outage);
     return outage;
+  }
+
+  #rest(): void {
+    const newKey = {
+      kind: 'set',
+      number: 0,
+      channel: 'new',
+      user: '',
+      node: 0,
+      bytes: 1_000,
+      id: '0',
+      key: 'key',
+    } as const;
+    this.#world.at(this.#world.now + REST_MS - 1_000, () => this.#callers.perform(newKey));
+    this.#lookAfter(REST_MS);
   }
 
   /** Waits, and then reads everything everywhere. */

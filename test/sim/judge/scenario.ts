@@ -72,7 +72,7 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
     ...CHANNELS_DEFAULTS,
     slots: 16,
     ...random.pick([{}, {}, {}, { copies: 2 }, nodes === 5 ? { acks: 3 } : {}]),
-    rules: [...rules, { pattern: 'board:*', history: { ...USUAL, messages: 0 }, hasPresence: true }],
+    rules: [...rules, { pattern: 'board:*', history: { ...USUAL, messages: 0, ageMs: 60_000 }, hasPresence: true }],
     keyLimits: [...expiring, ...CHANNELS_DEFAULTS.keyLimits],
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),

@@ -13,6 +13,10 @@ const SKEW_MS = 150;
 const FOLLOW_MS = 8_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;
+/** docs/state.md: a key takes about 500 bytes more, and its channel 600. */
+const KEY_BYTES = 1_100;
+/** An empty channel is remembered for a day, so that its readers get no needless gap. */
+const CHANNEL_BYTES = 450;
 const ID_KEPT_MS = 110_000;
 
 export const mayBeStored = ({ outcome }: Write): boolean => outcome === 'stored' || outcome === 'unknown';
@@ -140,15 +144,14 @@ export class ChannelModel {
 
   /** The most memory that the channel needs at this time, if all that was gone at the time `goneBy` takes none. */
   bytesAt(at: number, goneBy: number): number {
-    const { messages, ageMs } = this.#limits;
+    const { ageMs } = this.#limits;
     const isHeld = (write: Write): boolean => {
       if (write.calledAt > at || this.deletionOf(write, goneBy) !== undefined) return false;
       if (this.#placedBy.get(write)! >= goneBy) return true;
       if (write.kind === 'set' && !this.isOutdated(write, goneBy)) return true;
-      return messages > 0 && this.#placedBy.get(write)! + ageMs > goneBy;
+      return this.#placedBy.get(write)! + ageMs > goneBy;
     };
-    // docs/state.md: a key takes about 500 bytes, and its channel 600
-    return this.writes.filter(isHeld).reduce((sum, { bytes }) => sum + bytes + ENTRY_BYTES + 1_100, 0);
+    return this.writes.filter(isHeld).reduce((sum, { bytes }) => sum + bytes + ENTRY_BYTES + KEY_BYTES, CHANNEL_BYTES);
   }
 
   #mayExpire({ isBound, calledAt }: Write, at: number): boolean {
