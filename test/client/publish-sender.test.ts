@@ -301,6 +301,21 @@ test('successes in other channels do not extend the deadline of a channel that f
   t.like(result.outcome, { error: { code: 'unknown' } });
 });
 
+test('an answer that comes after the publish was sent again counts only if it is a success', (t) => {
+  const { s, connection } = connected();
+  const [a, b] = [s.publish('a', '1'), s.publish('b', '2')];
+  const [first] = takeFrames(s);
+  s.advanceWithHeartbeats(connection, TIMEOUTS.answerMs + 1_000);
+  const [second] = takeFrames(s);
+  answer(s, connection, second!, () => refused('too-many'));
+  answer(s, connection, first!, (item) => (item.channel === 'a' ? stored(item) : refused('refused')));
+  t.like(a.outcome, { copies: 2 });
+  t.is(b.outcome, undefined);
+  s.advance(100);
+  answer(s, connection, takeFrames(s)[0]!, stored);
+  t.like(b.outcome, { copies: 2 });
+});
+
 test('after a long pause, a publish begins a new session', (t) => {
   const { s, connection } = connected();
   const seqs = [0, TIMEOUTS.publisherIdleMs - 1, TIMEOUTS.publisherIdleMs - 1, TIMEOUTS.publisherIdleMs + 1].flatMap(

@@ -108,7 +108,7 @@ export class Connection {
    * When to ping a silent connection, or to give it up if the handshake or the last ping is unanswered. Pings are due sooner while
    * a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
    */
-  dueAt(waitingSince = NEVER): number {
+  dueAt(waitingSince: number): number {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
     if (this.phase === 'opening')
       return this.phaseAt + Math.min(CLIENT_LIMITS.openMsMax, TIMEOUTS.openMs * 1.5 ** this.timeouts);

@@ -51,13 +51,13 @@ export class PendingPublish {
   /** The message as it is sent now. Notes the time if this is the first attempt. */
   itemToSend(now: number): PublishItem {
     const { publisher, seq } = this;
-    const ageMs = this.firstSentAt === 0 ? 0 : Math.max(0, Math.round(now - this.firstSentAt));
-    if (this.firstSentAt === 0) this.firstSentAt = now;
+    this.firstSentAt ||= now;
+    const ageMs = Math.round(now - this.firstSentAt);
     return {
       ...this.item,
-      ...(seq === 0 ? {} : { publisher, seq }),
-      ...(this.id === undefined ? {} : { id: this.id }),
-      ...(ageMs === 0 ? {} : { ageMs }),
+      ...(seq > 0 && { publisher, seq }),
+      ...(this.id !== undefined && { id: this.id }),
+      ...(ageMs > 0 && { ageMs }),
     };
   }
 
@@ -122,13 +122,9 @@ export class PublishQueue {
   /** Moves the next queued publish into the window, with the next number unless it has an explicit id. */
   takeNext(): PendingPublish | undefined {
     if (!this.hasNext) return undefined;
-    const publish = this.#queued[this.#queuedFrom]!;
-    this.#queuedFrom++;
+    const publish = this.#queued[this.#queuedFrom++]!;
     // shorten only long arrays, and only now and then
-    if (this.#queuedFrom > 64 && this.#queuedFrom * 2 > this.#queued.length) {
-      this.#queued = this.#queued.slice(this.#queuedFrom);
-      this.#queuedFrom = 0;
-    }
+    if (this.#queuedFrom > 64 && this.#queuedFrom * 2 > this.#queued.length) this.#queued = this.#takeQueued();
     if (!publish.hasExplicitId) {
       publish.publisher = this.publisher;
       publish.seq = ++this.#lastSeq;
@@ -166,8 +162,7 @@ export class PublishQueue {
       publish.seq = 0;
       publish.firstSentAt = 0;
     }
-    this.#queued = [...notStored, ...this.#queued.slice(this.#queuedFrom)];
-    this.#queuedFrom = 0;
+    this.#queued = [...notStored, ...this.#takeQueued()];
     this.#lastSeq = 0;
     this.publisher = publisher;
     this.isBroken = false;
@@ -178,18 +173,20 @@ export class PublishQueue {
 
   /** Removes and returns the queued publishes, except those with an explicit id. */
   takeNumbered(): PendingPublish[] {
-    const queued = this.#queued.slice(this.#queuedFrom);
+    const queued = this.#takeQueued();
     this.#queued = queued.filter((publish) => publish.hasExplicitId);
-    this.#queuedFrom = 0;
     return queued.filter((publish) => !publish.hasExplicitId);
   }
 
   /** Removes and returns all publishes, in order. */
   takeAll(): PendingPublish[] {
-    const all = [...this.window, ...this.#queued.slice(this.#queuedFrom)];
-    this.window.length = 0;
+    return [...this.window.splice(0), ...this.#takeQueued()];
+  }
+
+  #takeQueued(): PendingPublish[] {
+    const queued = this.#queued.slice(this.#queuedFrom);
     this.#queued = [];
     this.#queuedFrom = 0;
-    return all;
+    return queued;
   }
 }

@@ -9,7 +9,7 @@ import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js
 import { ceilingMs } from '../../wire/retry.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Connection } from './connection.js';
-import { CLIENT_LIMITS, NEVER, type PublishLimits } from './limits.js';
+import { CLIENT_LIMITS, NEVER, type PublishLimits, remember } from './limits.js';
 import type { ConnectionId, ConnectionPorts, PublishDone } from './ports.js';
 import { PendingPublish, PublishQueue } from './publish-queue.js';
 
@@ -31,6 +31,7 @@ interface FrameDraft {
 const PUBLISHER_NAME_BYTES = 12;
 /** In place of a connection to an older node, which would store a key or an edit as an ordinary message. Its frames are refused. */
 const NOWHERE = 0;
+const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
@@ -42,6 +43,8 @@ export class PublishSender {
   readonly #dueQueues = new Set<PublishQueue>();
   /** Unanswered frames by `ref`, the oldest first. */
   readonly #frames = new Map<number, SentFrame>();
+  /** The last frames whose publishes were sent again for lack of an answer. A slow app may only have delayed it. */
+  readonly #overdue = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
   #ephemerals: PendingPublish[] = [];
   #lastRef = 0;
@@ -86,9 +89,9 @@ export class PublishSender {
       const why = `${this.#limits.queueMax} publishes are already waiting; the message is not stored`;
       return done({ error: new HalodError('overloaded', why).toBody() });
     }
-    const queue = this.#queues.get(item.channel) ?? this.#addQueue(item.channel);
+    let queue = this.#queues.get(item.channel);
     // nodes forget a session that is not used
-    if (queue.isIdle && now > queue.usedAt + TIMEOUTS.publisherIdleMs) this.#startNewSession(queue);
+    if (!queue || (queue.isIdle && now > queue.usedAt + TIMEOUTS.publisherIdleMs)) queue = this.#addQueue(item.channel);
     queue.usedAt = now;
     queue.add(new PendingPublish(item, done, now + (this.#deadlineMs ?? TIMEOUTS.publishDeadlineMs), ownId));
     this.#queuedCount++;
@@ -127,12 +130,17 @@ export class PublishSender {
     ref: number,
     results: readonly PublishOutcome[],
     now: number,
-    error: ErrorBody = { code: 'timeout', message: 'the node did not answer', retry: true },
+    error: ErrorBody = { code: 'timeout', message: 'no answer in time', retry: true },
   ): boolean {
-    const frame = this.#frames.get(ref);
+    const frame = this.#frames.get(ref) ?? this.#overdue.get(ref);
     if (frame === undefined) return false;
     this.#frames.delete(ref);
-    for (const [i, publish] of frame.publishes.entries()) this.#onOutcome(publish, results[i] ?? { error }, now);
+    const isOverdue = this.#overdue.delete(ref);
+    for (const [i, publish] of frame.publishes.entries()) {
+      const outcome = results[i] ?? { error };
+      // an error says nothing about the later attempt
+      if (!isOverdue || !('error' in outcome)) this.#onOutcome(publish, outcome, now);
+    }
     this.#continueQueues(frame, now);
     return true;
   }
@@ -142,10 +150,10 @@ export class PublishSender {
     for (const frame of this.#frames.values()) if (frame.conn === conn) this.#abandon(frame, now);
   }
 
-  /** When the oldest unanswered frame on this connection was sent; undefined if there is none. */
-  unansweredSince(conn: ConnectionId): number | undefined {
+  /** When the oldest unanswered frame on this connection was sent; NEVER if there is none. */
+  unansweredSince(conn: ConnectionId): number {
     for (const frame of this.#frames.values()) if (frame.conn === conn) return frame.sentAt;
-    return undefined;
+    return NEVER;
   }
 
   nextWakeAt(): number {
@@ -169,26 +177,19 @@ export class PublishSender {
       for (const publish of queue.takeAll()) publish.end(uncertainOutcome(publish, 'the client is closed', error));
     }
     this.#queues.clear();
-    this.#windowCount = 0;
-    this.#queuedCount = 0;
-    this.#sweepAt = NEVER;
-    this.#retryAt = NEVER;
+    this.#windowCount = this.#queuedCount = 0;
+    this.#sweepAt = this.#retryAt = NEVER;
   }
 
   #addQueue(channel: string): PublishQueue {
-    if (this.#queues.size >= this.#limits.queuesMax) this.#deleteIdleQueue();
+    // the oldest idle queue makes room; the next publish to its channel begins a new session
+    for (const other of this.#queues.values()) {
+      if (this.#queues.size < this.#limits.queuesMax) break;
+      if (other.isIdle) this.#queues.delete(other.channel);
+    }
     const queue = new PublishQueue(channel, this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#queues.set(channel, queue);
     return queue;
-  }
-
-  /** Deletes the oldest idle queue. The next publish to its channel begins a new session. */
-  #deleteIdleQueue(): void {
-    for (const [channel, queue] of this.#queues) {
-      if (!queue.isIdle) continue;
-      this.#queues.delete(channel);
-      return;
-    }
   }
 
   #fillWindow(queue: PublishQueue): void {
@@ -227,7 +228,7 @@ export class PublishSender {
   }
 
   #onOutcome(publish: PendingPublish, outcome: PublishOutcome, now: number): void {
-    if (publish.state !== 'sent') return;
+    if (publish.state === 'done' || publish.state === 'queued') return;
     if (publish.item.kind === 'ephemeral') return publish.end(outcome);
     const queue = this.#queues.get(publish.item.channel)!;
     if (!('error' in outcome)) {
@@ -252,8 +253,10 @@ export class PublishSender {
       for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
       // the owner has looked for an earlier attempt, and one that turns up later has no effect
       publish.isNotStored ||= /exists|deleted/.test(error.code);
-      queue.isBroken ||= !publish.hasExplicitId;
-      if (!publish.hasExplicitId) queue.refusal ??= error;
+      if (!publish.hasExplicitId) {
+        queue.isBroken = true;
+        queue.refusal ??= error;
+      }
       // if an earlier attempt may have stored it, its outcome is uncertain
       this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
     }
@@ -290,7 +293,7 @@ export class PublishSender {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
     const windowLength = queue.window.length;
     const { refusal } = queue;
-    const uncertain = this.#startNewSession(queue);
+    const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
     this.#windowCount -= windowLength;
     this.#queuedCount += windowLength - uncertain.length;
     for (const publish of uncertain) publish.end(uncertainOutcome(publish, 'an earlier publish to the channel failed'));
@@ -302,10 +305,6 @@ export class PublishSender {
     // a refusal ends a publish, but other causes may break one session after another, so wait after the second in a row
     if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
-  }
-
-  #startNewSession(queue: PublishQueue): PendingPublish[] {
-    return queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
   }
 
   #schedule(queue: PublishQueue): void {
@@ -324,12 +323,9 @@ export class PublishSender {
     this.#frames.delete(frame.ref);
     for (const publish of frame.publishes) {
       if (publish.state !== 'sent') continue;
-      if (publish.item.kind === 'ephemeral') {
-        publish.drop();
-        continue;
-      }
       publish.state = 'waiting';
       publish.isNotStored = false;
+      if (publish.item.kind === 'ephemeral') publish.drop();
     }
     this.#continueQueues(frame, now);
   }
@@ -349,6 +345,7 @@ export class PublishSender {
     while (this.#ephemerals[0] !== undefined && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;
+      remember(this.#overdue, frame.ref, frame, OVERDUE_FRAMES_MAX);
       this.#abandon(frame, now);
     }
     for (const queue of this.#queues.values()) {
@@ -383,7 +380,7 @@ function uncertainOutcome(publish: PendingPublish, why: string, refusal?: ErrorB
   if (publish.state === 'sent' || !publish.isNotStored) {
     return { error: new HalodError('unknown', `${why}; the message may or may not be stored`).toBody() };
   }
-  if (refusal !== undefined) return { error: refusal };
-  if (publish.lastError !== undefined) return { error: publish.lastError };
-  return { error: new HalodError('timeout', `${why}; the message is not stored`).toBody() };
+  return {
+    error: refusal ?? publish.lastError ?? new HalodError('timeout', `${why}; the message is not stored`).toBody(),
+  };
 }

@@ -126,7 +126,7 @@ class FallbackConnection implements TransportConnection {
   #onOpen(candidate: Candidate): void {
     this.#opened = this.#attempts.get(candidate);
     this.#attempts.delete(candidate);
-    this.close(CLOSE.normal, 'another transport was faster');
+    this.close(CLOSE.normal, '');
     this.#attempts.set(candidate, this.#opened);
     this.#events.onOpen();
   }
