@@ -19,11 +19,9 @@ const KEY_BYTES = 1_100;
 const CHANNEL_BYTES = 450;
 const ID_KEPT_MS = 110_000;
 
-export const mayBeStored = ({ outcome }: Write): boolean => outcome === 'stored' || outcome === 'unknown';
-
 export class ChannelModel {
   readonly all: readonly Write[];
-  /** Those that were not refused. */
+  /** Those that may be stored. */
   readonly writes: readonly Write[];
   /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
   readonly stored: readonly Write[];
@@ -42,8 +40,17 @@ export class ChannelModel {
       const at = write.returnedAt + (write.outcome === 'unknown' ? LATE_MS : 0);
       this.#placedBy.set(write, at + (timeline.isDivided(write.calledAt, at + SKEW_MS) ? SKEW_MS : 0));
     }
-    this.writes = all.filter(mayBeStored);
+    this.writes = all.filter((write) => this.mayBeStored(write));
     this.stored = this.writes.filter((write) => write.outcome === 'stored' && !this.#mayBeRepeat(write));
+  }
+
+  /**
+   * Two refusals of a retry do not rule that out. After `deleted`, the first attempt may have been stored and deleted. After `exists`,
+   * it may turn up as a message from an owner that was replaced, though never as the value.
+   */
+  mayBeStored({ outcome, calledAt, returnedAt }: Write): boolean {
+    if (outcome === 'exists') return !this.#timeline.isCalm(calledAt, returnedAt);
+    return outcome === 'stored' || outcome === 'unknown' || outcome === 'deleted';
   }
 
   isBefore(first: Write, second: Write): boolean {
@@ -146,9 +153,10 @@ export class ChannelModel {
   bytesAt(at: number, goneBy: number): number {
     const { ageMs } = this.#limits;
     const isHeld = (write: Write): boolean => {
-      if (write.calledAt > at || this.deletionOf(write, goneBy) !== undefined) return false;
+      if (write.calledAt > at) return false;
       if (this.#placedBy.get(write)! >= goneBy) return true;
       if (write.kind === 'set' && !this.isOutdated(write, goneBy)) return true;
+      // an erased entry keeps its length until retention or eviction removes it
       return this.#placedBy.get(write)! + ageMs > goneBy;
     };
     return this.writes.filter(isHeld).reduce((sum, { bytes }) => sum + bytes + ENTRY_BYTES + KEY_BYTES, CHANNEL_BYTES);

@@ -107,6 +107,24 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().set(1, 'x').set(2, 'y', { outcome: 'exists', wasRepeated: true }).away(1, 3, 'ab').read(9, 'state', 'y'),
   ],
   [
+    'a message is listed after its retry was told that it is deleted',
+    'refused-is-not-stored',
+    story()
+      .write(1, 'publish', 'x', { outcome: 'deleted', returnedAt: 5_000 })
+      .write(4, 'clear', 'c')
+      .read(6, 'history', 'x'),
+    story()
+      .write(1, 'publish', 'x', { outcome: 'deleted', returnedAt: 5_000 })
+      .write(4, 'clear', 'c')
+      .read(3, 'history', 'x'),
+  ],
+  [
+    'a claim that lost during a cut becomes the value',
+    'refused-is-not-stored',
+    story().set(1, 'x').set(2, 'y', { outcome: 'exists' }).away(1, 3, 'a').read(9, 'state', 'y'),
+    story().set(1, 'x').set(2, 'y', { outcome: 'exists' }).away(1, 3, 'a').read(9, 'history', 'x', 'y'),
+  ],
+  [
     'an id of one user is stored twice without a clearing',
     'stored-once',
     repeated().read(4, 'history', 'x', 'y'),
@@ -208,7 +226,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
   [
     'keys are full long after all were cleared',
     'refusal-has-cause',
-    large().set(2_000, 'y', { bytes: 300_000, outcome: 'keys-full' }),
+    large().set(5_000, 'y', { bytes: 300_000, outcome: 'keys-full' }),
     large().set(200, 'y', { bytes: 300_000, outcome: 'keys-full' }),
   ],
   [
@@ -218,7 +236,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     story().away(9, 99, 'a', 'down').write(10, 'publish', 'x', { outcome: 'unknown' }),
   ],
   ['a node exceeds its memory', 'within-memory', story().holds(1, 2 * MEMORY_BYTES), story().holds(1, 1_000)],
-  ['cleared keys keep their memory', 'memory-returns', large().holds(2_000, 300_000), large().holds(200, 300_000)],
+  ['cleared keys keep their memory', 'memory-returns', large().holds(5_000, 300_000), large().holds(200, 300_000)],
 ];
 
 for (const [what, rule, wrong, ...right] of CASES) {

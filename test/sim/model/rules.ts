@@ -1,5 +1,5 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { ChannelModel, edits, hasSameId, mayBeStored, messageIdOf } from './channel-model.js';
+import { ChannelModel, edits, hasSameId, messageIdOf } from './channel-model.js';
 import {
   describeRead,
   describeWrite,
@@ -72,7 +72,9 @@ class Judge {
     this.#timeline = new Timeline(outages, settings);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt
     const writes = recorded.map((write) =>
-      write.wasRepeated && !mayBeStored(write) && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
+      write.wasRepeated && write.outcome !== 'stored' && this.#isDivided(write)
+        ? { ...write, outcome: 'unknown' }
+        : write,
     );
     this.#writes = new Map(writes.map((write) => [write.text, write]));
     const mayEvict = writes.reduce((sum, { bytes }) => sum + bytes + 1_000, 0) > settings.memoryBytes / 2;
@@ -129,7 +131,11 @@ class Judge {
     const earlier = channel.writes.filter((other) => other !== write && other.calledAt <= returnedAt);
     switch (write.outcome) {
       case 'exists':
-        return earlier.some((set) => set.kind === 'set' && set.key === write.key && !channel.isOutdated(set, calledAt));
+        return earlier.some((set) =>
+          set.outcome === 'exists'
+            ? hasSameId(set, write)
+            : set.kind === 'set' && set.key === write.key && !channel.isOutdated(set, calledAt),
+        );
       case 'ended':
         return earlier.some((end) => end.kind === 'end' && channel.deletionOf(end, calledAt) === undefined);
       case 'deleted':
@@ -203,7 +209,8 @@ class Judge {
     const { calledAt, returnedAt } = read;
     for (const set of shown) {
       const replacement = channel.replacementOf(set, calledAt);
-      if (replacement !== undefined) report('newest-value', 'has', set, replacement);
+      if (set.outcome === 'exists') report('refused-is-not-stored', 'has', set);
+      else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
       else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
     }
@@ -222,11 +229,13 @@ class Judge {
   /** Checks a text that a read or a reader got, having asked at the time `askedAt`. Returns its write, if that may be stored. */
   #shown(text: string, name: string, where: string, askedAt: number, at: number): Write[] {
     const write = this.#writes.get(text);
-    if (write?.channel !== name || !mayBeStored(write)) {
+    const channel = this.#channels.get(name)!;
+    const isDeleted =
+      write?.outcome === 'deleted' && write.returnedAt < askedAt && !this.#timeline.isDivided(askedAt, at);
+    if (write?.channel !== name || !channel.mayBeStored(write) || isDeleted) {
       this.#report('refused-is-not-stored', at, `${where} has ${write === undefined ? text : describeWrite(write)}`);
       return [];
     }
-    const channel = this.#channels.get(name)!;
     const deletion = this.#timeline.isDivided(askedAt, at) ? undefined : channel.deletionOf(write, askedAt);
     if (deletion !== undefined) this.#report('gone-is-gone', at, `${where} has`, write, deletion);
     const first = channel.stored.find((other) => hasSameId(other, write) && channel.isBefore(other, write));
