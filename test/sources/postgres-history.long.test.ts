@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { insert, type PostgresQueue, QUEUES } from '../../bench/sources/queues.js';
 import { postgresProgram, startPgBouncer } from '../../bench/sources/servers.js';
+import { until } from '../../bench/torture/harness/cluster.js';
 import { NO_HISTORY, numbers, orders, Reading, shareQueue, testWithServers } from './reading.js';
 
 const queue = shareQueue(QUEUES.postgres);
@@ -50,6 +51,27 @@ testWithServers('after a failover, the new rows arrive and the old ones do not',
     t.regex((await readings[i]!.statusWhen(({ losses }) => losses > 0)).error!, /gone back in its history/);
   }
 });
+
+testWithServers(
+  'new rows with the same data as the old ones arrive after a failover, and after TRUNCATE',
+  async (t) => {
+    const reading = await Reading.start(t, await queue().create('alike'), NO_HISTORY);
+    const write = ({ pool }: PostgresQueue, count: number, last: number) =>
+      insert(pool, 'alike', orders(...Array(count - 1).fill(0), last));
+    await write(queue(), 50, 1);
+    await queue().failOver('', async (promoted) => {
+      await write(queue(), 100, 0);
+      await until('the rows that will be lost', 40_000, () => reading.received.length === 150);
+      await promoted.pool.query('create table another ()');
+      await write(promoted, 120, 2);
+    });
+    t.is((await reading.upTo(2)).length, 270);
+    await sql('truncate alike restart identity');
+    await write(queue(), 50, 1);
+    await write(queue(), 1, 3);
+    t.is((await reading.upTo(3)).length, 321);
+  },
+);
 
 testWithServers('a table that is restored from a dump is read on from the end of the dump', async (t) => {
   const reading = await Reading.start(t, await queue().create('dumped'), NO_HISTORY);

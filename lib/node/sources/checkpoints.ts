@@ -38,7 +38,7 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** The position of an outbox may have 14 KB of gaps and 3 KB of marks. */
+/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks. */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;

@@ -37,7 +37,7 @@ const DENSE_MARKS = 128;
 const AGE_PER_STEP = 8;
 /** New marks are thinned out when there are this many. */
 const MARKS_MAX = 768;
-export const MARKS_BYTES_MAX = 3_000;
+export const MARKS_BYTES_MAX = 3_500;
 /** If the queue has these newest entries, the older ones are not looked up. */
 const FIRST_LOOK = 8;
 /** The length of the beginning that a place shares with the one before it is stored as one digit in this base. */

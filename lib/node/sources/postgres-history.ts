@@ -1,7 +1,7 @@
 /** Applies the rule of marks.ts to an outbox, whose rows the app may also delete and update. */
 import { isWithin, type ReadIds } from './id-gaps.js';
 import { agesOfMarks, type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
-import type { OutboxPage, OutboxTable } from './postgres-table.js';
+import type { OutboxPage, OutboxTable, RowPrints } from './postgres-table.js';
 
 /** The positions of 1.0.0-rc.2 have only the first five fields. */
 export interface OutboxPosition extends ReadIds {
@@ -12,6 +12,11 @@ export interface OutboxPosition extends ReadIds {
   readonly digest: string;
   /** The life of the server in which the marks were last checked. */
   readonly life: string | undefined;
+  /**
+   * The origin of the table. While it stays, a row from another transaction is a new one, even if its data is the same. Null for
+   * good once the app has updated a row, which changes its transaction too.
+   */
+  readonly origin: string | null | undefined;
   /** The highest id up to `last` that the table still had. */
   readonly top: string;
   /** The gaps up to this id have been waited for. */
@@ -27,9 +32,25 @@ export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'fi
 /** Marks that are far apart are counted as no more entries apart than this, so that the count stays exact as a number. */
 const STEP_MAX = 1e9;
 
+const WRITER_DIGITS = 2;
+
+/** The print of a mark ends with the last digits of the row's transaction. */
+export function markOf({ print, xmin }: RowPrints): string {
+  return print + Number(xmin).toString(36).padStart(WRITER_DIGITS, '0').slice(-WRITER_DIGITS);
+}
+
 export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPosition {
   const fields = String(table.fields);
-  const beginning = { last: '0', gaps: [], file: '', digest: '', life: undefined, top: '0', swept: '0' };
+  const beginning = {
+    last: '0',
+    gaps: [],
+    file: '',
+    digest: '',
+    life: undefined,
+    origin: undefined,
+    top: '0',
+    swept: '0',
+  };
   if (saved?.table !== table.name || saved.last === '0')
     return { ...beginning, table: table.name, fields, marks: Marks.empty() };
   const position = { ...beginning, top: saved.last, ...saved };
@@ -43,19 +64,22 @@ export class HistoryCheck {
   readonly #table: OutboxTable;
   readonly #position: OutboxPosition;
   readonly #page: OutboxPage;
+  readonly #origin: string | null;
   readonly #file: string;
   readonly #top: bigint;
   readonly #isSameLife: boolean;
   /** A row has appeared where all were deleted. */
   readonly #hasRefilled: boolean;
+  #hasOtherWriters = false;
   #hasUpdatedRows = false;
   #mayBeReplaced = false;
 
-  constructor(table: OutboxTable, position: OutboxPosition, page: OutboxPage) {
+  constructor(table: OutboxTable, position: OutboxPosition, page: OutboxPage, origin: string | null) {
     const top = page.top?.id ?? '0';
     this.#table = table;
     this.#position = position;
     this.#page = page;
+    this.#origin = origin;
     this.#file = page.life.split(' ')[0]!;
     this.#top = BigInt(top);
     this.#isSameLife = position.life === undefined ? position.file === this.#file : position.life === page.life;
@@ -64,9 +88,12 @@ export class HistoryCheck {
 
   /** `wasAway`: the table was not watched since the position. With `lost`, the read must be repeated. */
   async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
-    const checked = { ...this.#position, file: this.#file, life: this.#page.life, top: String(this.#top) };
+    const { marks: former, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
-    const fork = this.#top === 0n ? null : await checked.marks.findFork((marks) => this.#look(marks));
+    const fork = this.#top === 0n ? null : await former.findFork((marks) => this.#look(marks));
+    const isUpdated = formerOrigin === null || (this.#isSameLife && !this.#hasRefilled && this.#hasOtherWriters);
+    const origin = isUpdated ? null : this.#origin;
+    const checked = { ...this.#position, file: this.#file, life: this.#page.life, origin, top: String(this.#top) };
     if (fork === null) {
       const position = await this.#withMarks(checked);
       if (!this.#mayBeReplaced || !wasAway) return { position };
@@ -78,7 +105,7 @@ export class HistoryCheck {
     const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
     const digest = (await this.#table.printsOf([last])).get(last)?.digest ?? '';
     const marks = last === '0' ? Marks.empty() : fork.kept;
-    return { position: { ...checked, last, gaps, digest, top: last, swept: last, marks }, lost };
+    return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
   }
 
   async #look(marks: readonly Mark[]): Promise<MarkFinding[]> {
@@ -94,7 +121,11 @@ export class HistoryCheck {
     const findings = marks.map(({ place, print }): MarkFinding => {
       const row = rows.get(place);
       if (row === undefined) return isCutOff(BigInt(place)) ? 'other' : 'gone';
-      return print === (this.#position.fields === undefined ? printOf([row.digest]) : row.print) ? 'same' : 'other';
+      if (this.#position.fields === undefined) return print === printOf([row.digest]) ? 'same' : 'other';
+      if (print === markOf(row)) return 'same';
+      if (print.slice(0, -WRITER_DIGITS) !== row.print) return 'other';
+      this.#hasOtherWriters = true;
+      return !this.#isSameLife && this.#origin !== null && this.#origin === this.#position.origin ? 'other' : 'same';
     });
     const last = BigInt(this.#position.last);
     if (!this.#isSameLife || this.#hasRefilled || (typeof sequence === 'bigint' && sequence < last)) return findings;
@@ -124,12 +155,14 @@ export class HistoryCheck {
 
   /** If the position has no marks, or some are outdated, makes them from the rows that the table has now. */
   async #withMarks(position: OutboxPosition): Promise<OutboxPosition> {
-    if (position.fields !== undefined && !this.#hasUpdatedRows) return position;
-    const ids = Array.from(agesOfMarks(Number(this.#top) - 1), (age) => String(this.#top - BigInt(age)));
-    let marks = this.#top === 0n ? Marks.empty().with(position.last, '') : Marks.empty();
-    for (const [id, { print }] of await this.#table.printsOf(ids)) {
+    const isOutdated = this.#hasUpdatedRows || (this.#hasOtherWriters && position.origin !== null);
+    if (position.fields !== undefined && !isOutdated) return position;
+    const top = BigInt(position.top);
+    const ids = Array.from(agesOfMarks(Number(top) - 1), (age) => String(top - BigInt(age)));
+    let marks = top === 0n && position.last !== '0' ? Marks.empty().with(position.last, '') : Marks.empty();
+    for (const [id, row] of await this.#table.printsOf(ids)) {
       const step = marks.newest === undefined ? 1 : Number(BigInt(id) - BigInt(marks.newest.place));
-      marks = marks.with(id, print, Math.min(step, STEP_MAX));
+      marks = marks.with(id, markOf(row), Math.min(step, STEP_MAX));
     }
     return { ...position, fields: String(this.#table.fields), marks };
   }

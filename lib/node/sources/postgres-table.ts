@@ -11,12 +11,12 @@ export interface RowPrints {
   readonly digest: string;
   /** Of the data, and of the columns that name the channel. */
   readonly print: string;
+  /** The transaction that wrote the row, or updated it last. */
+  readonly xmin: string;
 }
 
 export interface OutboxRow extends RowPrints, Required<Content> {
   readonly id: string;
-  /** The transaction that wrote it. */
-  readonly xmin: string;
 }
 
 /** From one snapshot. */
@@ -29,6 +29,13 @@ export interface OutboxPage {
   readonly newestId: bigint;
   /** The highest row up to the position. */
   readonly top: Pick<OutboxRow, 'id' | 'xmin'> | undefined;
+}
+
+export interface ServerIdentity {
+  /** It changes when the server recovers from the crash of one of its processes, which is no restart. */
+  readonly statisticsSince: string;
+  /** The same for the table in a standby or a copy of the files, but not after a restore from a dump. Null if it is hidden. */
+  readonly origin: string | null;
 }
 
 interface TableFacts {
@@ -125,7 +132,7 @@ export class OutboxTable {
     this.#isJsonb = facts.is_jsonb;
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
     this.#values = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
-    this.#prints = `${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
+    this.#prints = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
   }
 
   /**
@@ -145,7 +152,7 @@ export class OutboxTable {
           (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
         offset 0
       ) facts left join (
-        select ${['t.id::bigint', 't.xmin', this.#prints, ...values]}
+        select ${['t.id::bigint', this.#prints, ...values]}
         from (
           select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
             select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
@@ -191,7 +198,7 @@ export class OutboxTable {
   async printsOf(ids: readonly string[]): Promise<Map<string, RowPrints>> {
     const query = `select id, ${this.#prints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
     const rows = await this.#query(query);
-    return new Map(rows.map(([id, digest, ofFields]) => [id!, printsOf(digest!, ofFields!)]));
+    return new Map(rows.map(([id, ...prints]) => [id!, printsOf(prints)]));
   }
 
   /** The highest id below `before` that was written by the same transaction as the row `id`. */
@@ -210,13 +217,24 @@ export class OutboxTable {
     return value === null ? 'unused' : value === 'hidden' ? value : BigInt(value);
   }
 
-  /** It changes when the server recovers from the crash of one of its processes, which is no restart. */
-  async statisticsSince(): Promise<string> {
-    return (await this.#value('select extract(epoch from pg_stat_get_bgwriter_stat_reset_time())')) ?? '';
+  async identity(): Promise<ServerIdentity> {
+    const [row] = await this.#query(`
+      select extract(epoch from pg_stat_get_bgwriter_stat_reset_time()), has_function_privilege('pg_control_system()', 'execute')`);
+    const origin = `
+      select concat_ws(' ', system_identifier, d.oid, ${this.#literals.table}::regclass::oid)
+      from pg_control_system(), pg_database d where datname = current_database()`;
+    return { statisticsSince: row![0] ?? '', origin: row![1] === 't' ? await this.#value(origin) : null };
+  }
+
+  /** The updates of partitions are not counted for their table. */
+  async mayHaveUpdates(): Promise<boolean> {
+    const query = `
+      select relhassubclass or pg_stat_get_tuples_updated(oid) > 0 from pg_class where oid = ${this.#literals.table}::regclass`;
+    return (await this.#value(query)) === 't';
   }
 
   #rowOf([id, xmin, digest, ofFields, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
-    const row = { id: id!, xmin: xmin!, ...printsOf(digest!, ofFields!), json: text!, fields: NO_FIELDS };
+    const row = { id: id!, ...printsOf([xmin!, digest!, ofFields!]), json: text!, fields: NO_FIELDS };
     if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
     if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
     if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
@@ -247,8 +265,8 @@ async function queryTable(connection: PostgresConnection, table: string, text: s
   }
 }
 
-function printsOf(digest: string, ofFields: string): RowPrints {
-  return { digest, print: printOf([digest + ofFields]) };
+function printsOf([xmin, digest, ofFields]: Row): RowPrints {
+  return { xmin: xmin!, digest: digest!, print: printOf([digest! + ofFields]) };
 }
 
 function bigints(ids: readonly string[]): string {

@@ -14,8 +14,8 @@ import { type IdGap, isWithin, type ReadIds, withId, withoutWidest } from './id-
 import { fieldsIn } from './message.js';
 import { PageSize } from './page-size.js';
 import { addressesOf, PARAMETERS, PostgresConnection, SCHEMA_PARAMETERS } from './postgres-connection.js';
-import { HistoryCheck, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
-import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable } from './postgres-table.js';
+import { HistoryCheck, markOf, type OutboxPosition, positionOf, type SavedPosition } from './postgres-history.js';
+import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable, type ServerIdentity } from './postgres-table.js';
 import type { QueueBatch, Source } from './read-ahead.js';
 
 /** The gaps up to `upTo` are final once these transactions have ended. */
@@ -32,7 +32,7 @@ const GAPS_MAX = 300;
 /** A row with an id of its own leaves a gap that the sequence has yet to fill. So this many gaps that may be ahead of it stay open. */
 const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
-const SEQUENCE_CHECK_MS = 1_000;
+const TABLE_CHECK_MS = 1_000;
 
 export async function outboxReader(table: string, settings: QueueSettings): Promise<Source['read']> {
   const { default: pg } = await loadLibrary('PostgreSQL', 'pg@8', () => import('pg'));
@@ -86,7 +86,7 @@ class OutboxReader {
   readonly #fieldCheck: FieldCheck;
   #position: OutboxPosition;
   /** What the first read has shown of the server. */
-  #server: { readonly life: string; readonly statisticsSince: string } | undefined;
+  #server: ({ readonly life: string } & ServerIdentity) | undefined;
   /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
   #top: string | undefined;
   #sequence: bigint | 'unused' | 'hidden' = 'unused';
@@ -113,15 +113,15 @@ class OutboxReader {
     const before = this.#position;
     const sweep = await this.#advanceSweep();
     const { page, isFull } = await this.#read();
-    this.#server ??= { life: page.life, statisticsSince: await this.#table.statisticsSince() };
+    this.#server ??= { life: page.life, ...(await this.#table.identity()) };
     if (page.life !== this.#server.life) return null;
     const life = `${page.life} ${this.#server.statisticsSince}`;
-    await this.#checkSequence(page.newestId);
+    await this.#checkTable(page.newestId);
     const caveat = this.#caveat;
     this.#hasMore = false;
     // only its rows will show whether an empty table is a new one, or is being restored
     if (page.newestId === 0n && before.last !== '0' && before.life !== life) return { entries: [], lag: 0, caveat };
-    const fork = await this.#checkHistory({ ...page, life });
+    const fork = await this.#checkHistory({ ...page, life }, this.#server.origin);
     if (fork !== undefined) return { entries: [], position: this.#position, lost: fork, caveat };
     const { rows, newestId } = page;
     await this.#fieldCheck.check(rows, () => this.#table.readNewest(), this.#table.columns);
@@ -159,21 +159,26 @@ class OutboxReader {
   }
 
   /** Checks the marks at first, and whenever the highest row that was read has changed. Returns the report of a fork. */
-  async #checkHistory(page: OutboxPage): Promise<string | undefined> {
+  async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
     const top = `${page.top?.id} ${page.top?.xmin}`;
     if (top === this.#top) return undefined;
-    const { position, lost } = await new HistoryCheck(this.#table, this.#position, page).run(this.#top === undefined);
-    const isChanged = (['life', 'top', 'marks'] as const).some((key) => position[key] !== this.#position[key]);
+    const check = new HistoryCheck(this.#table, this.#position, page, origin);
+    const { position, lost } = await check.run(this.#top === undefined);
+    const isChanged = (['life', 'origin', 'top', 'marks'] as const).some(
+      (key) => position[key] !== this.#position[key],
+    );
     if (isChanged) this.#position = position;
     if (lost !== undefined) this.#sweep = null;
     this.#top = lost === undefined ? top : undefined;
     return lost;
   }
 
-  /** The sequence is asked after the table, so it is behind only if it has not chosen that id. */
-  async #checkSequence(newestId: bigint): Promise<void> {
+  /** Also looks for updates. The sequence is asked after the table, so it is behind only if it has not chosen that id. */
+  async #checkTable(newestId: bigint): Promise<void> {
     if (performance.now() < this.#checkAt) return;
-    this.#checkAt = performance.now() + SEQUENCE_CHECK_MS;
+    this.#checkAt = performance.now() + TABLE_CHECK_MS;
+    if (this.#position.origin && (await this.#table.mayHaveUpdates()))
+      this.#position = { ...this.#position, origin: null };
     const { sequence, name } = this.#table;
     const value = await this.#table.lastOfSequence();
     this.#sequence = value;
@@ -184,7 +189,8 @@ class OutboxReader {
     else this.#caveat = undefined;
   }
 
-  #entryOf({ id, xmin, json, digest, print, fields }: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
+  #entryOf(row: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
+    const { id, xmin, json, digest, print, fields } = row;
     const before = this.#position;
     const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
     if (isTop) this.#top = `${id} ${xmin}`;
@@ -194,7 +200,7 @@ class OutboxReader {
       gaps: ids.gaps,
       digest: id === ids.last ? digest : before.digest,
       top: isTop ? id : before.top,
-      marks: before.marks.with(id, print),
+      marks: before.marks.with(id, markOf(row)),
     };
     // another life of the server may use the id again, and even the number of the transaction
     return { id: `${id}-${xmin}-${print}`, json, fields, position: this.#position };
