@@ -284,6 +284,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     // ids are unique only for each user
     return (
       !isRemoval(message) &&
+      !message.repeats &&
       !(this.#unechoed.size && this.#unechoed.has(`${message.id}\n${message.channel}`) && message.user === this.user)
     );
   }

@@ -143,11 +143,13 @@ export class Core {
 
   /** Restores history from the journal of this node's last process. Call it before `start`. */
   restore(records: Iterable<Uint8Array>, now: number): Restored {
+    this.#parts.clock.tick(now);
     return this.channels.restore(records, now);
   }
 
   start(now: number): void {
     this.#startedAt = now;
+    this.#parts.clock.tick(now);
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
     this.#adoptTable(now);
@@ -261,6 +263,7 @@ export class Core {
   onFrame(peer: NodeId, bytes: Uint8Array, now: number): void {
     try {
       const frame = decodeFrame(bytes);
+      this.#parts.network.onHeard(peer, now);
       const hasSameTable = frame.iteration === this.placement.table.iteration;
       for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
       this.membership.onDigest(peer, frame.viewDigest, now);

@@ -169,7 +169,7 @@ export class Parts {
   }
 
   #createNetwork(): PeerNetwork {
-    return new PeerNetwork(this.clock, {
+    return new PeerNetwork(this.clock, leaseMsOf(this.#options.membership.timing), {
       urlOf: (peer) => this.membership.get(peer)?.record.url,
       mayReturn: (peer) => (this.membership.get(peer)?.state ?? 'left') !== 'left',
       viewDigest: () => this.membership.digest(),
@@ -313,7 +313,7 @@ export class Parts {
       owns: (slot) => this.channels.owns(slot),
       hasOldPeer: () => this.network.hasOldPeer,
       isOutOfTouch: (now) => this.channels.lease.isLost(now),
-      hasFailed: (peer) => this.membership.get(peer)?.state === 'failed',
+      wasAway: (peer, now) => this.membership.get(peer)?.state === 'failed' || this.network.hasJustResumed(peer, now),
       append: (request, now) => {
         this.earlyInterests.onPublish(request.slot);
         this.channels.append(request, now);

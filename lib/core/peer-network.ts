@@ -9,6 +9,7 @@ import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { encodeFrame } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
+import { LOST_FACTOR, WAITING_REQUESTS_MS } from './channel/lease.js';
 import type { ClusterClock } from './clock.js';
 import type { LinkDownReason } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
@@ -47,10 +48,14 @@ export class PeerNetwork {
   readonly #oldPeers = new Set<NodeId>();
   /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
   readonly #newMembers = new Set<NodeId>();
+  /** When each linked peer was last heard, and when it last began to speak after a long silence. */
+  readonly #heard = new Map<NodeId, { at: number; resumedAt: number }>();
+  readonly #silenceMs: number;
   #lastLoad: LoadMessage | null = null;
   #nextReportAt = 0;
 
-  constructor(clock: ClusterClock, ports: PeerNetworkPorts) {
+  constructor(clock: ClusterClock, leaseMs: number, ports: PeerNetworkPorts) {
+    this.#silenceMs = Math.max(leaseMs, REPORT_INTERVAL_MS) * LOST_FACTOR;
     this.#clock = clock;
     this.#ports = ports;
   }
@@ -73,12 +78,14 @@ export class PeerNetwork {
     if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
     this.#linked.add(peer);
+    this.#heard.set(peer, { at: now, resumedAt: Number.NEGATIVE_INFINITY });
     this.onFrame(peer);
     this.#greet(peer, now);
   }
 
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
     this.#linked.delete(peer);
+    this.#heard.delete(peer);
     this.#outboxes.delete(peer);
     if (this.#ports.urlOf(peer) === undefined) {
       this.#connections.delete(peer);
@@ -96,6 +103,19 @@ export class PeerNetwork {
     if (this.#linked.has(peer)) return;
     if (release === RELEASE_WITHOUT_KEYS) this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
+  }
+
+  /** Call it before the frame is handled. */
+  onHeard(peer: NodeId, now: number): void {
+    const heard = this.#heard.get(peer);
+    if (heard === undefined) return;
+    if (now - heard.at >= this.#silenceMs) heard.resumedAt = now;
+    heard.at = now;
+  }
+
+  /** What comes from the peer now may have waited in the link through a cut. */
+  hasJustResumed(peer: NodeId, now: number): boolean {
+    return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
   }
 
   onFrame(peer: NodeId): void {

@@ -66,6 +66,11 @@ export function versionOf(stamp: number, log: string): string {
   return stamp.toString(36).padStart(STAMP_CHARS, '0') + log;
 }
 
+export function laterVersion(a: string, b = ''): string {
+  if (a > b) return a;
+  return b;
+}
+
 /** The stamp with which a version begins. */
 export function stampOfVersion(version: string): number {
   return Number.parseInt(version.slice(0, STAMP_CHARS), 36);

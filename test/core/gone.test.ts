@@ -83,6 +83,28 @@ test('a removed key does not return with an old backup, after its log has been f
   t.deepEqual(cluster.state(), { stays: 1 });
 });
 
+test('a removed key does not return although its value came from a release that kept no record of forgotten logs', (t) => {
+  const cluster = new KeyedCluster(1, { removedKeyTtlMs: 1_000 });
+  cluster.set('key', 'secret');
+  cluster.run(20_000);
+  const { keys } = cluster.nodes[0]!.core.channels.store;
+  const value = keys.of('room')!.kept.get('key')!.bytes;
+  cluster.kill(cluster.nodes[0]!);
+  const second = cluster.add();
+  cluster.set('stays', 1);
+  const records = [value, ...cluster.backupOf(second)];
+  cluster.kill(second);
+  const third = cluster.add(records);
+  t.deepEqual(cluster.state(), { key: 'secret', stays: 1 });
+  cluster.set('key', null);
+  cluster.run(10_000);
+  cluster.add(records);
+  cluster.run(2_000);
+  cluster.kill(third);
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(), { stays: 1 });
+});
+
 test('a value that only absent nodes have is not taken for a removed one', (t) => {
   const cluster = new KeyedCluster(4, { removedKeyTtlMs: 1_000 });
   const [here, there] = [cluster.nodes[0]!, cluster.nodes[3]!];
@@ -140,6 +162,43 @@ test('after the cluster has grown, former holders leave deleted text out of back
   t.is(entries, 3 * 2 * rooms.length);
 });
 
+test('a former holder that has given up a slot gets it again, even if the owner has just counted on its copy', (t) => {
+  const cluster = new KeyedCluster(1, { ...ROOMY, copies: 1, acks: 1 });
+  const rooms = Array.from({ length: 20 }, (_, i) => `room${i}`);
+  for (const channel of rooms) cluster.set('key', 1, { channel });
+  const [former, owner] = [cluster.nodes[0]!, cluster.add()];
+  const { store } = former.core.channels;
+  // each stall makes the owner ask again what the others hold
+  while (store.keys.count === rooms.length) {
+    owner.alive = false;
+    cluster.run(1_200);
+    owner.alive = true;
+    cluster.run(1_500);
+  }
+  owner.core.drain(cluster.now);
+  cluster.runUntil(() => owner.core.state === 'left', 20_000);
+  cluster.kill(owner);
+  for (const channel of rooms) t.deepEqual(cluster.state(former, channel), { key: 1 }, channel);
+});
+
+test('a removed key does not return, however many other tombstones arrive with its own', (t) => {
+  for (let others = 0; others <= 30; others += 2) {
+    const cluster = new KeyedCluster(3, { ...ROOMY, historyBytesPerNode: 160_000 });
+    cluster.set('key', 'secret');
+    cluster.run(100);
+    const away = cluster.ownerOf('room');
+    cluster.isolate(away);
+    away.alive = false;
+    cluster.run(3_000);
+    cluster.set('key', null);
+    for (let i = 0; i < others; i++) for (const value of [1, null]) cluster.set(`k${i}`, value);
+    for (let i = 0; i < 4; i++) cluster.send('.'.repeat(2_000));
+    away.alive = true;
+    cluster.rejoin();
+    t.deepEqual(cluster.state(), {}, `${others} others`);
+  }
+});
+
 test('a node that has missed a message and its removal still knows its id', (t) => {
   const cluster = new KeyedCluster(1, { history: { messages: 1, bytes: 5_000, ageMs: HOUR_MS } });
   for (const value of [1, 2]) cluster.set('price', value, { explicitId: `v${value}` });
@@ -148,6 +207,18 @@ test('a node that has missed a message and its removal still knows its id', (t) 
   cluster.run(5_000);
   t.is(codeOf(cluster.set('price', 1, { explicitId: 'v1' })), 'ok');
   t.deepEqual(cluster.state(), { price: 2 });
+});
+
+test('a node that starts from a backup knows the ids that were removed just before, and has the right time', (t) => {
+  const cluster = new KeyedCluster(1, { history: { messages: 1, bytes: 5_000, ageMs: HOUR_MS } });
+  for (const value of [1, 2]) cluster.set('price', value, { explicitId: `v${value}` });
+  const records = cluster.backupOf(cluster.nodes[0]!);
+  cluster.kill(cluster.nodes[0]!);
+  const node = cluster.add(records);
+  cluster.set('price', 1, { explicitId: 'v1' });
+  t.deepEqual(cluster.state(), { price: 2 });
+  cluster.send('hello');
+  t.true(cluster.page(node, '').entries[0]!.time <= cluster.wallNow);
 });
 
 test('a merge of trimmed logs does not free the ids of a channel that was never cleared', (t) => {

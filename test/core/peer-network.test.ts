@@ -6,7 +6,7 @@ import type { NodeId } from '../../lib/wire/ids.js';
 const [A, B] = ['a' as NodeId, 'b' as NodeId];
 
 function networkOf(mayReturn: (peer: NodeId) => boolean): PeerNetwork {
-  return new PeerNetwork(new ClusterClock(() => 0), {
+  return new PeerNetwork(new ClusterClock(() => 0), 2_250, {
     onReachableAgain: () => {},
     urlOf: (peer) => `http://${peer}`,
     mayReturn,
@@ -39,4 +39,15 @@ test('a member counts as old for as long as its latest link was of the older ver
   t.true(network.hasOldPeer, 'an idle link that is closed changes nothing');
   network.onLinkUp(B, 2, 0);
   t.false(network.hasOldPeer);
+});
+
+test('what a peer sends just after a long silence may have waited in the link, but not what follows', (t) => {
+  const network = networkOf(() => true);
+  const peer = 'peer' as NodeId;
+  network.onLinkUp(peer, 3, 0);
+  const isSuspectAt = (now: number): boolean => {
+    network.onHeard(peer, now);
+    return network.hasJustResumed(peer, now);
+  };
+  t.deepEqual([2_000, 4_000, 8_000, 8_100, 8_500].map(isSuspectAt), [false, false, true, true, false]);
 });

@@ -52,7 +52,7 @@ class RouterHarness {
     ownerOf: () => this.owner,
     owns: () => this.owner === ME,
     isOutOfTouch: () => this.isOutOfTouch,
-    hasFailed: () => false,
+    wasAway: () => false,
     hasOldPeer: () => false,
     nextHopTo: (owner) => this.nextHop ?? owner,
     append: (request) => void this.appended.push(request),

@@ -144,7 +144,8 @@ export class ChannelReader {
     const position = this.#vector.advance(m.position, log, s);
     if (m.publisher !== undefined && m.seq !== undefined)
       this.#noteProgress(identityOf(m.user, m.publisher), m.seq, position);
-    if (!hasDerivedId(m))
+    // a clearing that has already freed the id may be what erased it
+    if (!hasDerivedId(m) && !m.erased)
       remember(
         this.#ids,
         identityOf(m.user, m.id),

@@ -37,6 +37,10 @@ const RETENTION_INTERVAL_MS = 1_000;
  */
 const APPENDS_PER_FLUSH = 64;
 
+const OUT_OF_TOUCH =
+  'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
+  'check its load and the network, and use --preset wan for long round trips';
+
 export class Channels {
   /** Everything that is held. Other parts of the core only read it. */
   readonly store: ChannelStore;
@@ -70,6 +74,7 @@ export class Channels {
       onLost: () => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
+        ports.warn?.(OUT_OF_TOUCH);
       },
       onRegained: (now) => this.#takeover.askAgain(now),
     });
@@ -113,6 +118,7 @@ export class Channels {
     }
     // the time since the last sweep is so long that this one checks all channels
     this.#retention.sweep(now, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
+    for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
     this.#journal?.startRewrite(now);
     const { entries: messages, channels, bytes } = this.store.sizes;
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);

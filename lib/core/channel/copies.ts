@@ -225,7 +225,7 @@ export class Copies {
     return slot.logs.every((log) => log.writer === null || log.progressOf(owner).match >= log.end);
   }
 
-  /** Forgets what former holders of the slot have confirmed, because they give it up. */
+  /** Forgets what former holders of the slot have confirmed, because they give it up, and their notice of that may be lost. */
   forgetFormerHolders(slot: SlotState): void {
     const targets: readonly Replica[] = this.targetsOf(slot);
     for (const log of slot.logs) {

@@ -47,6 +47,9 @@ export class FormerSlots {
     this.#leaving = null;
     if (slot === null || !this.#copies.hasHandedOver(slot)) return;
     this.#quiet.delete(slot);
+    // a peer that still counted on this copy would never send it the slot again
+    const refused = slot.logs.map((log) => ({ ...log.held, heldUpTo: 0 }));
+    for (const peer of this.#copies.peers) if (peer.isUp) peer.queueMessage({ type: 'confirm', batch: 0, refused });
     this.#store.giveUp(slot, this.#slices.now);
   }
 

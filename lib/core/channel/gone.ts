@@ -2,14 +2,19 @@
  * Passes on what is gone from a slot, and acts on what other nodes pass on. A node that has missed entries which are removed by now
  * cannot know what they deleted, so it removes all that the sender has removed. docs/design/channels.md has the reasons.
  */
+import { malformed } from '../../wire/bytes.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { CensusPart, Removed, SeenLog, Survivor } from '../../wire/push.js';
+import { Contradiction } from '../errors.js';
 import type { Pieces } from '../memory/pieces.js';
 import { Census, censusName } from './census.js';
 import type { Channel } from './channel.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
+
+/** Later entries get higher stamps, which must still be exact numbers. */
+const STAMP_MAX = Number.MAX_SAFE_INTEGER - 2 ** 40;
 
 /** Writes what a copy cannot learn from the channel's entries, because retention has removed them. */
 export function writeRemoved(channel: Channel, pieces: Pieces): void {
@@ -26,6 +31,10 @@ export function writeRemoved(channel: Channel, pieces: Pieces): void {
 
 export function learnRemoved(store: ChannelStore, removed: Removed, now: number): void {
   const slot = store.slot(removed.slot);
+  if (removed.clearedStamp > removed.removedStamp || removed.removedStamp > STAMP_MAX) malformed('stamp');
+  for (const [id, s] of removed.logs)
+    if (slot.findLog(id)?.isOwn && s > slot.seenUpTo(id)!)
+      throw new Contradiction(`log ${id} of this process is written by another one`);
   const channel = store.channel(removed.channel) ?? store.addChannel(removed.channel, slot, now);
   let hasMissed = false;
   for (const [id, s] of removed.logs) {

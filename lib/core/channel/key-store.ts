@@ -4,7 +4,7 @@
  */
 import { type Entry, idToDelete } from '../../wire/entry.js';
 import { EntryReader } from '../../wire/entry-bytes.js';
-import { keptCopyOf, stampOf, versionOf } from '../../wire/entry-head.js';
+import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
 import type { Slices, Work } from '../slices.js';
@@ -29,6 +29,8 @@ const RELEASE_COST = 1;
  */
 export interface Dispute extends Pick<Entry, 'channel' | 'user' | 'key' | 'replaces'> {
   readonly since: number;
+  /** The highest version that a reader may have got for the message. */
+  readonly version: string;
   readonly value: Entry | undefined;
 }
 
@@ -237,7 +239,8 @@ export class KeyStore {
   #dispute(entry: EntryReader, since: number, isRight = false): void {
     const { channel, user } = entry;
     const value = isRight ? entry.toEntry(entry.log, channel, '') : undefined;
-    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, value });
+    const version = laterVersion(entry.version, this.disputes.get(subjectOf(entry))?.version);
+    this.disputes.set(subjectOf(entry), { channel, user, ...entry.tagged, since, version, value });
   }
 
   /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */

@@ -5,7 +5,7 @@
 
 import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import { stampOfVersion, versionAfter } from '../../wire/entry-head.js';
+import { laterVersion, stampOfVersion, versionAfter } from '../../wire/entry-head.js';
 import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
 import type { Dispute } from './key-store.js';
@@ -90,8 +90,8 @@ export class KeyUpkeep {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** A new entry has a higher version than any that readers have, so all of them end up with this value. */
-  #settle(name: string, { channel, key, replaces, user, value }: Dispute): void {
+  /** The new entry has a higher version than any that readers have, so all of them end up with this value. */
+  #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
     // it is settled when the value is shown again, or removed
     if (key !== undefined && store.keys.of(channel)?.newestOf(key)?.isHidden) return;
@@ -102,8 +102,11 @@ export class KeyUpkeep {
         ? held && newestEdit(store, held, user, replaces!)
         : (value ?? store.valuesOf(channel, new Set([key]))[0]);
     if (right === undefined) return;
-    const repeats = key === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
-    this.#publish({ ...right, ifAbsent: false, kind: undefined, version: undefined, repeats });
+    const message = { ...right, ifAbsent: false, kind: undefined };
+    if (key === undefined) return this.#publish(message);
+    const newest = store.keys.of(channel)?.newestOf(key)?.version;
+    const repeats = right.data === 'null' ? undefined : (right.repeats ?? right.id);
+    this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest)) });
   }
 
   /**
@@ -129,16 +132,16 @@ export class KeyUpkeep {
     const entry = this.#store.entryOfValue(keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
-    const version = this.#versionAfter(value);
+    const version = this.#versionAfter(value.version);
     this.#publish({ channel, user, data, key: value.key, while: tagged!.while, version, repeats, hidden });
   }
 
   #remove({ channel }: Keys, value: Newest): void {
     const { key, boundTo: user = '' } = value;
-    this.#publish({ channel, user, key, data: 'null', version: this.#versionAfter(value) });
+    this.#publish({ channel, user, key, data: 'null', version: this.#versionAfter(value.version) });
   }
 
-  #versionAfter({ version }: Newest): string {
+  #versionAfter(version: string): string {
     return versionAfter(version, this.#ports.timeAt(this.#now));
   }
 

@@ -12,9 +12,9 @@ const RENEWALS = 6;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
 /** After this many times its length, callers may have given up and sent their requests to another node. */
-const LOST_FACTOR = 1.5;
-/** After a stall, it takes this long to read the requests that have waited in sockets. */
-const WAITING_REQUESTS_MS = 250;
+export const LOST_FACTOR = 1.5;
+/** After a stall or a cut, it takes this long to read the requests that have waited in sockets. */
+export const WAITING_REQUESTS_MS = 250;
 
 export interface LeasePorts {
   /** Another node may own this one's slots soon. */
@@ -98,8 +98,12 @@ export class Lease {
     this.#askedAt.set(request, now);
     if (this.#askedAt.size > RENEWALS) this.#askedAt.delete(this.#askedAt.keys().next().value!);
     const isOverdue = now - this.#confirmedAt > 1.5 * intervalMs;
+    const linked = this.#latestWitnesses();
+    // other spare peers each time, because the first ones may be out of reach together
+    const from = needed + ((request * SPARE_PEERS) % Math.max(1, linked.length - needed));
+    const spare = isOverdue ? [...linked.slice(from), ...linked.slice(needed, from)].slice(0, SPARE_PEERS) : [];
     // a question about no slots, which nodes of all releases answer at once
-    for (const peer of this.#latestWitnesses().slice(0, needed + (isOverdue ? SPARE_PEERS : 0)))
+    for (const peer of [...linked.slice(0, needed), ...spare])
       peer.queueMessage({ type: 'ask', request, slots: [], held: [] });
   }
 

@@ -102,10 +102,28 @@ export class Retention {
 
   // logs
 
+  /**
+   * 1.0.0-rc.2 has kept no record of the logs that it forgot, so values from its files and nodes may be of no known log. Values
+   * come before the logs of their slot, so a node that has a later log has had all of them.
+   */
+  countOldValuesAsSeen(slot: SlotState, now: number): void {
+    const store = this.#store;
+    const logs = slot.logs.filter(({ end }) => end > 0);
+    if (logs.length === 0 || !store.withUnknownLogs.delete(slot)) return;
+    const forgottenUpTo = store.stampAt(now - store.options.emptyChannelTtlMs);
+    for (const kept of store.keys.keptIn(slot.number)) {
+      const { log, stamp } = store.keys.read(kept);
+      const isForgotten = stamp <= forgottenUpTo && slot.seenUpTo(log) === undefined;
+      if (isForgotten && !logs.every(({ id }) => isNewerLog(log, id))) slot.raiseUnlistedUpTo(stamp);
+    }
+  }
+
   /** Forgets empty logs after a while. Then readers whose position names one may get a needless gap notice. */
   forgetLogs(slot: SlotState, now: number): void {
     const { emptyChannelTtlMs } = this.#store.options;
     slot.forgetCensuses(now);
+    // by then the logs have followed their values, if they ever do
+    if (now - (this.#store.withUnknownLogs.get(slot) ?? now) >= CHECK_ALL_MS) this.countOldValuesAsSeen(slot, now);
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
     // kept values and the census are only sent to a peer that lacks a log of their slot, so the newest log has to stay
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);

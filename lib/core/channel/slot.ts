@@ -114,7 +114,9 @@ export class SlotState implements ParentSlot {
 
   /** This node has forgotten something that a node which was away may still have to learn. */
   get hasPurged(): boolean {
-    return this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0);
+    return (
+      this.#unlistedUpTo > 0 || this.#forgottenLogs.size > 0 || this.#logs.some(({ purgedUpTo }) => purgedUpTo > 0)
+    );
   }
 
   /** The number up to which this node has had the log; undefined if it does not know the log. */

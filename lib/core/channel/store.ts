@@ -56,6 +56,8 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
+  /** Slots that have got a kept entry of a log which they did not know, and when they got the last. */
+  readonly withUnknownLogs = new Map<SlotState, number>();
   readonly #ports: StorePorts;
   /** In the order in which they were created, and by number. */
   readonly #slots: SlotState[] = [];
@@ -237,8 +239,11 @@ export class ChannelStore {
     const slot = this.slot(entry.slot);
     if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return;
     const channel = this.#channelOf(slot, entry, now);
+    // its sender has removed all before it, which this node must do before it can forget a tombstone again
+    if (!slot.hasSeen(entry)) this.removeUpTo(channel, entry.stamp, now);
     // or the next value could get a lower version than this one
     slot.raiseStamp(entry.stamp);
+    if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
     this.#addedBytes += entry.length;
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (channel.isCleared(entry)) return;

@@ -296,7 +296,8 @@ export class Feeds {
       feed.idSeed = ++this.#lastIdSeed;
       hash = feed.hashOf(entry);
     }
-    this.#delivered.add(hash);
+    // a clearing that has already freed the id may be what erased it
+    if (entry.kind !== 'erased') this.#delivered.add(hash);
     feed.deliver(entry);
   }
 

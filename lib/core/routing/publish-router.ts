@@ -63,8 +63,8 @@ export interface PublishRouterPorts {
   owns(slot: Slot): boolean;
   /** This node has been stalled or cut off for so long that a publisher may have given up, and gone on elsewhere. */
   isOutOfTouch(now: number): boolean;
-  /** The peer has been declared failed, so what comes from it may have waited as long. */
-  hasFailed(peer: NodeId): boolean;
+  /** The peer has been silent for as long, or was declared failed, so what comes from it may have waited. */
+  wasAway(peer: NodeId, now: number): boolean;
   /** Another node would drop or misread keys and edits. */
   hasOldPeer(): boolean;
   append(request: EntryRequest & { readonly slot: Slot }, now: number): void;
@@ -269,7 +269,7 @@ export class PublishRouter {
   /** @throws Error if the bytes are malformed: the link is then closed */
   onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
     const forwards = new ForwardsReader(bytes);
-    const isStale = this.#ports.isOutOfTouch(now) || this.#ports.hasFailed(from);
+    const isStale = this.#ports.isOutOfTouch(now) || this.#ports.wasAway(from, now);
     for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, isStale, now);
   }
 

@@ -124,9 +124,15 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     const { events } = room.reading;
     if (message.delete) {
       events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
-      return this.#reload(room);
+      if (message.data === null || room.loading !== null) return this.#reload(room);
+      for (const value of room.values.values())
+        if ((value.repeats ?? value.id) === message.data && value.time <= message.time)
+          apply(room.values, { ...value, data: null });
+      return;
     }
-    for (const text of textsIn(message.data)) events.push({ at: this.#time, type: 'message', text, id: message.id });
+    // as in the library, a value that a node publishes again only changes the state
+    for (const text of message.repeats === undefined ? textsIn(message.data) : [])
+      events.push({ at: this.#time, type: 'message', text, id: message.id });
     for (const values of [room.values, room.loading]) if (values !== null) apply(values, message);
   }
 
