@@ -1,5 +1,5 @@
 /** An app that is slow to answer `authenticate`, `authorize` or `onPublish` fails no publish, and sees each message once. */
-import { setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createNode, type Node } from '../../lib/index.js';
@@ -44,11 +44,12 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
       const client = connect(node.url, { transports: [transport] });
       t.teardown(() => client.close());
       await client.ready();
-      const publishes = numbers(count).map(async (n) => {
-        // in several frames
-        await pause(Math.floor((4 * n) / count) * 20);
-        return client.publish(`c${n % channels}`, n);
-      });
+      const publishes: Promise<unknown>[] = [];
+      for (const n of numbers(count)) {
+        // in four frames
+        if (n % (count / 4) === 0) await nextTurn();
+        publishes.push(client.publish(`c${n % channels}`, n));
+      }
       await Promise.all(publishes);
       for (const c of numbers(channels)) {
         const isOfChannel = (n: number) => n % channels === c;
