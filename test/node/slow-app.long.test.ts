@@ -140,3 +140,17 @@ test('a numbered message that is sent again is not shown to the hook again, unle
     await send(seq, data);
   t.deepEqual(await stored(node, 'room'), ['a 1', 'b 4', 'c 2', 'other 5']);
 });
+
+test('the hook does not see the message that follows one which it could not check', async (t) => {
+  const seen: unknown[] = [];
+  const node = await startApp(t, {
+    onPublish(_who, _channel, data) {
+      if (seen.push(data) === 1) throw Object.assign(new Error('busy'), { retry: true });
+    },
+  });
+  node.on('warning', () => undefined);
+  for (const seq of [1, 2, 1, 2])
+    await post(node, '/v1/publish', { channel: 'room', publisher: 'publisher', seq, data: seq });
+  t.deepEqual(seen, [1, 1, 2]);
+  t.deepEqual(await stored(node, 'room'), [1, 2]);
+});

@@ -51,9 +51,9 @@ export class PublishChecks {
   readonly #context: () => CheckContext;
   /** By publisher session, or by id without one: the last message that is being checked. Over HTTP they come in several requests. */
   readonly #pending = new Map<string, Promise<Verdict>>();
-  /** Numbered messages that the hook has passed, for as long as they may be sent again. */
-  readonly #passed = new Map<string, Verdict>();
-  #passedBytes = 0;
+  /** While messages may be sent again: the numbered ones that the hook has passed, and each session's last one if it has failed. */
+  readonly #remembered = new Map<string, Verdict>();
+  #rememberedBytes = 0;
 
   constructor(context: () => CheckContext) {
     this.#context = context;
@@ -77,7 +77,8 @@ export class PublishChecks {
   #enqueue(call: Call, sent: PublishItem, turns: Turns): Promise<Verdict> {
     const name = sent.publisher ?? sent.id;
     const key = JSON.stringify([call.client.user, sent.channel, name]);
-    const previous = this.#pending.get(key);
+    const previous = this.#pending.get(key) ?? this.#remembered.get(key);
+    this.#remembered.delete(key);
     const judge = async (): Promise<Verdict> => {
       try {
         return { sent, checked: await this.#judge(call, sent, key, await previous) };
@@ -88,13 +89,18 @@ export class PublishChecks {
     };
     const verdict = turns.run(sent.channel, judge, previous);
     if (name === undefined) return verdict;
-    const forget = (): void => void (this.#pending.get(key) === verdict && this.#pending.delete(key));
+    const forget = (last?: Verdict): void => {
+      if (this.#pending.get(key) !== verdict) return;
+      this.#pending.delete(key);
+      // later numbers may be on their way, and the app must not see them first
+      if (last?.checked.error && sent.seq !== undefined) this.#remember(key, last);
+    };
     this.#pending.set(key, verdict);
-    verdict.then(forget, forget);
+    verdict.then(forget, () => forget());
     return verdict;
   }
 
-  /** `previous`: of the message with the same key before this one, if that was still being checked. @throws HalodError */
+  /** `previous`: of the message with the same key before this one, if that was still being checked or has failed. @throws HalodError */
   async #judge(call: Call, item: PublishItem, key: string, previous: Verdict | undefined): Promise<PublishItem> {
     const { core, publishHook } = this.#context();
     const { client } = call;
@@ -109,7 +115,7 @@ export class PublishChecks {
     const user = senderOf(item, client.user, client.grants);
     if (previous?.checked.error !== undefined && seq > (previous.sent.seq ?? seq)) throw plainError('order');
     if (!publishHook.appliesTo(client)) return item;
-    const earlier = seq > 0 ? this.#passed.get(key + seq) : ageMs > 0 ? previous : undefined;
+    const earlier = seq > 0 ? this.#remembered.get(key + seq) : ageMs > 0 ? previous : undefined;
     if (earlier !== undefined && !earlier.checked.error && isSameMessage(earlier.sent, item))
       return { ...earlier.checked, ageMs };
     this.#checkTurn(item, call.authorizedAt);
@@ -139,12 +145,12 @@ export class PublishChecks {
 
   #remember(key: string, verdict: Verdict): void {
     const bytes = VERDICT_BYTES + verdict.sent.data.length + verdict.checked.data.length;
-    if (this.#passedBytes + bytes > REMEMBERED_BYTES_MAX) return;
-    this.#passed.set(key, verdict);
-    this.#passedBytes += bytes;
+    if (this.#rememberedBytes + bytes > REMEMBERED_BYTES_MAX) return;
+    this.#remembered.set(key, verdict);
+    this.#rememberedBytes += bytes;
     setTimeout(() => {
-      this.#passed.delete(key);
-      this.#passedBytes -= bytes;
+      this.#remembered.delete(key);
+      this.#rememberedBytes -= bytes;
     }, TIMEOUTS.publishDeadlineMs).unref();
   }
 }

@@ -9,7 +9,7 @@ export class Turns {
   #running = 0;
 
   /** Runs the task once the earlier ones of its channel have ended, and `after` too. */
-  run<T>(channel: string, task: () => Promise<T>, after?: Promise<unknown>): Promise<T> {
+  run<T>(channel: string, task: () => Promise<T>, after?: unknown): Promise<T> {
     const result = this.#runAfter([this.#last.get(channel), after], task);
     const forget = (): void => void (this.#last.get(channel) === result && this.#last.delete(channel));
     this.#last.set(channel, result);
