@@ -43,7 +43,7 @@ export interface LifecyclePorts {
   readonly presence: {
     readonly isPreparingNextOwners: boolean;
     readonly hasBacklog: boolean;
-    readonly oldestEventTime: number;
+    oldestEventTime(includesFailing: boolean): number;
   };
   wallNow(): number;
   /** Announces to the cluster that this node is now in this state. */
@@ -176,7 +176,8 @@ export class Lifecycle {
 
   /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
   #owesEvents(now: number): boolean {
-    const oldest = this.#ports.presence.oldestEventTime;
+    // an app that is down is told by the next owners, if there are any
+    const oldest = this.#ports.presence.oldestEventTime(!this.#hasSuccessor());
     this.#owed ??= { upTo: this.#ports.wallNow(), oldest, takenAt: now };
     if (oldest !== this.#owed.oldest) Object.assign(this.#owed, { oldest, takenAt: now });
     const deadline = Math.min(this.#owed.takenAt + TIMEOUTS.appAnswerMs, this.#drainBeganAt + this.#drainTimeoutMs);

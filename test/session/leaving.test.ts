@@ -70,3 +70,20 @@ test('a drain ends although the app takes no events', (t) => {
   drain(cluster, home);
   t.notThrows(() => cluster.runUntil(() => home.core.state === 'left', 2 * TIMEOUTS.appAnswerMs));
 });
+
+for (const [count, state] of [
+  [1, 'draining'],
+  [3, 'left'],
+] as const) {
+  test(`with ${count} nodes, a node is ${state} a few seconds into a drain while the app is down`, (t) => {
+    const { cluster, home } = startCluster(count);
+    const feed = home.core.openEventFeed(() => {}, cluster.now);
+    cluster.connect(home, 'ann');
+    cluster.run(1_000);
+    feed.next();
+    feed.settle('failed', cluster.now);
+    drain(cluster, home);
+    cluster.run(TIMEOUTS.appAnswerMs / 2);
+    t.is(home.core.state, state);
+  });
+}

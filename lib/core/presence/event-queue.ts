@@ -49,6 +49,7 @@ export class EventQueue {
   /** After a snapshot was not accepted, the next one waits until then. 0 otherwise. */
   #snapshotsPausedUntil = 0;
   #snapshotFailures = 0;
+  #isFailing = false;
   #retryAt = Number.POSITIVE_INFINITY;
 
   constructor(ports: EventQueuePorts) {
@@ -88,6 +89,11 @@ export class EventQueue {
   get oldestTime(): number {
     const oldest = this.#batches[0]?.events[0] ?? this.#waiting.values().next().value;
     return oldest?.time ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The last attempt to send events has failed. */
+  get isFailing(): boolean {
+    return this.#isFailing;
   }
 
   hasEventsOf(channel: string): boolean {
@@ -147,7 +153,8 @@ export class EventQueue {
   /** Call it once after each batch. */
   settle(outcome: BatchOutcome, now: number): void {
     const { events, snapshots } = this.#batches[0]!;
-    if (outcome === 'failed' && events.length > 0) return;
+    this.#isFailing = outcome === 'failed' && events.length > 0;
+    if (this.#isFailing) return;
     this.#batches.shift();
     if (snapshots.length > 0) this.#onSnapshotsAnswered(snapshots, outcome, now);
     else if (outcome === 'accepted') for (const queued of events) this.#remove(queued);

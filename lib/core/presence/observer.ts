@@ -71,8 +71,9 @@ export class PresenceObserver {
     return this.#announcements.isPreparing || this.#ports.nextIteration() !== this.#nextIteration;
   }
 
-  get oldestEventTime(): number {
-    return Math.min(...this.#queues.map((queue) => queue.oldestTime));
+  oldestEventTime(includesFailing: boolean): number {
+    const queues = this.#queues.filter((queue) => includesFailing || !queue.isFailing);
+    return Math.min(...queues.map((queue) => queue.oldestTime));
   }
 
   /** Whether this node has seen a table, present or next, that has the node. */

@@ -257,9 +257,9 @@ export class ChannelPresence {
     return this.#observer?.isPreparing === true || this.#backlog.done < this.#rostersSentAfter;
   }
 
-  /** Of the events that wait for the app; Infinity if there is none. */
-  get oldestEventTime(): number {
-    return this.#observer?.oldestEventTime ?? Number.POSITIVE_INFINITY;
+  /** Of the events that wait for the app; Infinity if there is none. `includesFailing`: also if the app is down. */
+  oldestEventTime(includesFailing: boolean): number {
+    return this.#observer?.oldestEventTime(includesFailing) ?? Number.POSITIVE_INFINITY;
   }
 
   /** Whether a joining node has been sent the rosters of the slots that it will get from this one. */
