@@ -174,6 +174,16 @@ export class OutboxTable {
     };
   }
 
+  async canSend(id: string): Promise<boolean> {
+    try {
+      await this.#query(`select ${[JSON_TEXT, ...this.#values]} from ${this.name} t where id = ${BigInt(id)}`);
+      return true;
+    } catch (error) {
+      if (isOfValue(error)) return false;
+      throw error;
+    }
+  }
+
   /** As bytes, so that one row cannot fail the others. */
   async readNewest(): Promise<Content[]> {
     const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;

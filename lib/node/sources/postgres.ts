@@ -153,7 +153,10 @@ class OutboxReader {
         return await this.#pageSize.read(read, ({ isFull }) => isFull);
       } catch (error) {
         if (!isOfValue(error)) throw error;
-        if (size === 1) return read(1, error as Error);
+        if (size > 1) continue;
+        const alone = await read(1, error as Error);
+        // another row may have committed before it meanwhile
+        if (alone.isFull && !(await this.#table.canSend(alone.page.rows[0]!.id))) return alone;
       }
     }
   }
