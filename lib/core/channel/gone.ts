@@ -31,7 +31,7 @@ export function writeRemoved(channel: Channel, pieces: Pieces): void {
 
 export function learnRemoved(store: ChannelStore, removed: Removed, now: number): void {
   const slot = store.slot(removed.slot);
-  if (removed.clearedStamp > removed.removedStamp || removed.removedStamp > STAMP_MAX) malformed('stamp');
+  if (Math.max(removed.clearedStamp, removed.removedStamp) > STAMP_MAX) malformed('stamp');
   for (const [id, s] of removed.logs)
     if (slot.findLog(id)?.isOwn && s > slot.seenUpTo(id)!)
       throw new Contradiction(`log ${id} of this process is written by another one`);
