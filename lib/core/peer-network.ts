@@ -9,7 +9,7 @@ import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
 import { encodeFrame } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
-import { LOST_FACTOR, WAITING_REQUESTS_MS } from './channel/lease.js';
+import { WAITING_REQUESTS_MS } from './channel/lease.js';
 import type { ClusterClock } from './clock.js';
 import type { LinkDownReason } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
@@ -55,7 +55,7 @@ export class PeerNetwork {
   #nextReportAt = 0;
 
   constructor(clock: ClusterClock, leaseMs: number, ports: PeerNetworkPorts) {
-    this.#silenceMs = Math.max(leaseMs, REPORT_INTERVAL_MS) * LOST_FACTOR;
+    this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
     this.#clock = clock;
     this.#ports = ports;
   }

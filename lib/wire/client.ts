@@ -76,7 +76,7 @@ export type ClientMessage =
 
 /**
  * `size`, `age`: retention removed the messages. `overflow`: the reader is too slow. `unknown`: no node knows the position.
- * `lost`: the nodes that stored the messages are gone. `reset`: the channel was cleared before messages that the reader has.
+ * `lost`: the nodes that stored the messages are gone. `reset`: a deletion follows that is older than messages which it names.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
 

@@ -432,9 +432,14 @@ export class EntryReader implements EntryBytes {
     return this.tagged?.replaces !== undefined;
   }
 
+  /** The owner has published an earlier value again, to hide it or to show it. */
+  get isRepeat(): boolean {
+    return this.tagged?.repeats !== undefined;
+  }
+
   /** History lists it, unless it is a duplicate. */
   get isMessage(): boolean {
-    return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit));
+    return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit || this.isRepeat));
   }
 
   /** Readers do not get it: it was deleted, and they need neither its `seq`, to detect holes, nor its key, to remove that. */

@@ -61,6 +61,21 @@ test('a claim that a cut-off owner could not commit loses against the one that i
   t.is(cluster.state()['lock'], 'bob');
 });
 
+test('a numbered claim that retention has removed is not confirmed to a retry if another has the key', (t) => {
+  const cluster = new KeyedCluster(3, { history: { messages: 1, bytes: 5_000, ageMs: 3_600_000 } });
+  cluster.run(100);
+  const owner = cluster.ownerOf('room');
+  const claim = (user: string, node: TestNode) =>
+    codeOf(cluster.set('lock', user, { ifAbsent: true, user, explicitId: '', publisher: 'publisher', seq: 1 }, node));
+  cluster.isolate(owner);
+  claim('ann', owner);
+  cluster.run(5_000);
+  claim('bob', cluster.live.find((node) => node !== owner)!);
+  cluster.rejoin();
+  cluster.send('pushes both out');
+  t.deepEqual([claim('ann', owner), claim('bob', owner)], ['unknown', 'ok']);
+});
+
 test('the last node of a cluster still reads if it knows that the others are not running', (t) => {
   const { cluster, owner } = withOwner();
   for (const node of cluster.live) if (node !== owner) cluster.kill(node);

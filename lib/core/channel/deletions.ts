@@ -90,6 +90,28 @@ export class Deletions {
       this.#eraseIfDeleted(channel, address);
   }
 
+  /**
+   * Whether the entry at this index is a deletion that a reader would apply to later messages which it `has` already. After a late
+   * clearing it may also have skipped messages whose ids are now free.
+   */
+  isLate(channel: Channel, index: number, has: (address: number) => boolean): boolean {
+    const entries = this.#entries;
+    const entry = entries.at(channel.at(index)!);
+    if (channel.parts.length === 1 || !entry.isDeletion) return false;
+    const { stamp } = entry;
+    const id = idToDelete(entry);
+    if (typeof id !== 'string')
+      return channel.parts.some(({ log }) => {
+        const next = entries.firstOf(channel, log, index + 1);
+        return next !== undefined && has(next);
+      });
+    for (const other of entries.candidates(channel, [id])) {
+      if (entries.stampOf(other) <= stamp) break;
+      if (entries.at(other).deletedAs === id && has(other)) return true;
+    }
+    return false;
+  }
+
   /** Retention is about to remove the entry. */
   onRemoving(channel: Channel, address: number): void {
     this.eraseIfCleared(channel, address);

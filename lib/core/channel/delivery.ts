@@ -185,8 +185,9 @@ export class Delivery {
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
       if (channel.setDelivered(part, previous)) this.addGap(channel, now);
-      // readers may drop newer messages when they get this clearing, and may have skipped some whose ids it has freed
-      if (stamp === channel.clearedStamp && stamp < channel.deliveredStamp) this.addGap(channel, now, 'reset');
+      const isLate = stamp < channel.deliveredStamp;
+      if (isLate && this.#store.deletions.isLate(channel, i, (other) => entries.isDelivered(channel, other)))
+        this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
         channel.setDelivered(part, s, stamp);

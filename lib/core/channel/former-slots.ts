@@ -85,6 +85,9 @@ export class FormerSlots {
     const { lastStamp } = slot;
     if (this.#quiet.get(slot)?.lastStamp !== lastStamp) this.#quiet.set(slot, { since: now, lastStamp });
     const hasWaited = now - this.#quiet.get(slot)!.since >= this.#store.options.formerHolderMs;
-    return hasWaited && this.#copies.hasAllEntries(now) && this.#copies.hasHandedOver(slot);
+    if (!hasWaited) return false;
+    if (this.#copies.hasAllEntries(now) && this.#copies.hasHandedOver(slot)) return true;
+    this.#checkAt = Math.min(this.#checkAt, now + this.#store.options.syncIntervalMs);
+    return false;
   }
 }

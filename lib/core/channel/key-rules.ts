@@ -2,11 +2,13 @@
 import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
 import { lengthOf } from '../../wire/entry-head.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
+import type { Channel } from './channel.js';
 import { findMessage, idEditedBy } from './edits.js';
 import { growthOf, isShown } from './keys.js';
 import type { ChannelStore } from './store.js';
 
 export const KEY_EXISTS = refusal('exists');
+const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
 const NEEDS_USER = refusal('bad-request', "`while: 'connected'` needs a user; an app names one with `as`");
 const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
@@ -27,6 +29,15 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
   const growth = growthOf(ofChannel, key, lengthOf(entry));
   return growth <= 0 || keys.reservedBytes + growth <= keys.reservedBytesMax ? null : MEMORY_FULL;
+}
+
+/** For the retry of a publish with `ifAbsent` that retention has removed. Null if it has surely got its key. */
+export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, claim: Entry): AppendResult | null {
+  if (channel.parts.length === 1) return null;
+  const keys = store.keys.of(channel.name);
+  const newest = keys?.newestOf(claim.key!);
+  const value = newest && store.entryOfValue(keys!, newest);
+  return value?.deletedAs === claim.id && value.isOfUser(claim.user) ? null : MAY_BE_BEATEN;
 }
 
 /** Null if the message may be stored. `id`: of the message to edit. */

@@ -22,7 +22,7 @@ import type { Channel } from './channel.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
-import { KEY_EXISTS, refusalOfDeletion, refusalOfEdit, refusalOfKey } from './key-rules.js';
+import { KEY_EXISTS, refusalOfDeletion, refusalOfEdit, refusalOfKey, refusalOfRemovedClaim } from './key-rules.js';
 import type { Lease } from './lease.js';
 import type { SlotLog } from './log.js';
 import type { SlotState } from './slot.js';
@@ -174,7 +174,9 @@ export class Owner {
       const isPlain = (kind ?? key ?? replaces) === undefined && known !== 'removed' && !channel.hasEnded;
       return isPlain ? 'store' : MAY_BE_FREED;
     }
-    return known !== 'removed' && this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
+    if (known !== 'removed') return this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
+    // the id of a beaten claim is freed when it is removed, but a number cannot be
+    return (seq > 0 && ifAbsent ? refusalOfRemovedClaim(this.#store, channel, entry) : null) ?? 'duplicate';
   }
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */

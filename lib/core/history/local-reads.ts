@@ -120,7 +120,7 @@ export class LocalReads {
       start = this.#startOfLast(channel, end, limit, LIMITS.historyAnswerBytes);
       const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
       for (let i = start; i < end; i++) reading.add(i);
-      entries = channel.hasEdits ? reading.entries.filter(({ replaces }) => replaces === undefined) : reading.entries;
+      entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
     const wantsOlder = start === 0 && entries.length < limit;
     let reason: GapReason | null = wantsOlder && this.#mayHaveLostHistory(this.#slotOf(name)) ? 'lost' : null;
@@ -213,7 +213,7 @@ export class LocalReads {
     let i = this.#startAfter(channel, position);
     for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
       const isAfterHole = reading.isAfterHole(i);
-      if (isAfterHole || reading.isLateClearing(i)) {
+      if (isAfterHole || reading.isLateDeletion(i)) {
         // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
         if (reading.entries.length > 0) break;
         reason ??= isAfterHole ? channel.removalReason : 'reset';
@@ -401,17 +401,13 @@ class Reading {
     return entry.s > had && entry.s <= deliveredUpTo && entry.previous > had;
   }
 
-  /** The entry clears the channel, and the reader has later ones. It may drop those, or have skipped some whose ids are now free. */
-  isLateClearing(index: number): boolean {
-    const { entries } = this.#store;
-    const channel = this.#channel;
-    const address = channel.at(index)!;
-    if (entries.stampOf(address) !== channel.clearedStamp || this.#has(address)) return false;
-    if (!entries.isDelivered(channel, address)) return false;
-    return channel.parts.some(({ log }) => {
-      const next = entries.firstOf(channel, log, index + 1);
-      return next !== undefined && this.#has(next);
-    });
+  isLateDeletion(index: number): boolean {
+    const address = this.#channel.at(index)!;
+    if (!this.#channel.hasDeletions || this.#has(address)) return false;
+    const { entries, deletions } = this.#store;
+    return (
+      entries.isDelivered(this.#channel, address) && deletions.isLate(this.#channel, index, (one) => this.#has(one))
+    );
   }
 
   #has(address: number): boolean {
