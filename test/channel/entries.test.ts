@@ -4,7 +4,8 @@ import fc from 'fast-check';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { ChannelStore } from '../../lib/core/channel/store.js';
 import { Slices } from '../../lib/core/slices.js';
-import { bytesOf, EntryReader } from '../../lib/wire/entry-bytes.js';
+import { bytesOf } from '../../lib/wire/entry-bytes.js';
+import { EntryReader } from '../../lib/wire/entry-reader.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 
 const OPTIONS = { ...CHANNELS_DEFAULTS, history: { messages: 1e6, bytes: 1e9, ageMs: 1e9 } };

@@ -7,7 +7,8 @@ import { ChannelStore } from '../../lib/core/channel/store.js';
 import { offsetOf } from '../../lib/core/memory/segments.js';
 import { Slices } from '../../lib/core/slices.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
-import { EntryReader, newEntry } from '../../lib/wire/entry-bytes.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
+import { EntryReader } from '../../lib/wire/entry-reader.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 
 /** For a message with a number `seq`. Its id is then `publisher.<seq>`. */

@@ -1,7 +1,8 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { offsetOf, Segments } from '../../lib/core/memory/segments.js';
-import { EntryReader, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { EntryReader } from '../../lib/wire/entry-reader.js';
 import type { LogId } from '../../lib/wire/ids.js';
 
 const LOG = 'AAAAAAAA' as LogId;

@@ -5,7 +5,8 @@ import { PublishRouter, ROUTING_LIMITS } from '../../lib/core/routing/publish-ro
 import type { AppendResult, EntryRequest } from '../../lib/core/types.js';
 import { AnswersReader, AnswersWriter } from '../../lib/wire/answers.js';
 import type { NewMessage } from '../../lib/wire/entry.js';
-import { newEntry, readForwarded } from '../../lib/wire/entry-bytes.js';
+import { newEntry } from '../../lib/wire/entry-bytes.js';
+import { readForwarded } from '../../lib/wire/entry-reader.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
 import { TIMEOUTS } from '../../lib/wire/timeouts.js';

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { bytesOf, newEntry, readForwarded } from '../../lib/wire/entry-bytes.js';
+import { bytesOf, newEntry } from '../../lib/wire/entry-bytes.js';
+import { readForwarded } from '../../lib/wire/entry-reader.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { decodeForwards, encodeForwards } from './forwards-of.js';
 

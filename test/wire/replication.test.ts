@@ -5,7 +5,8 @@
 import test from 'ava';
 import { Packr } from 'msgpackr';
 import { censusName } from '../../lib/core/channel/census.js';
-import { EntryReader, newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { newEntry, placeEntry, roomFor } from '../../lib/wire/entry-bytes.js';
+import { EntryReader } from '../../lib/wire/entry-reader.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
 import { PartWriter, readFacts, readRun } from '../../lib/wire/push.js';
 import { decodeReplication, encodeReplication, type ReplicationMessage } from '../../lib/wire/replication.js';

@@ -1,8 +1,9 @@
 import test from 'ava';
 import { Packr } from 'msgpackr';
 import type { Entry, NewMessage } from '../../lib/wire/entry.js';
-import { bytesOf, NO_PLACE, readDelivered } from '../../lib/wire/entry-bytes.js';
+import { bytesOf, NO_PLACE } from '../../lib/wire/entry-bytes.js';
 import { lengthOf, viewOf } from '../../lib/wire/entry-head.js';
+import { readDelivered } from '../../lib/wire/entry-reader.js';
 import type { LogId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { decodeRouting, encodeRouting, type RoutingMessage } from '../../lib/wire/routing.js';

@@ -3,7 +3,7 @@
  * a census of the slot: how far the sender has had each log, and what it still has. Whatever the copy holds that the sender has
  * had, and has no more, is gone. This is how an observed-remove set does without tombstones (Bieniusa et al. 2012).
  */
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId } from '../../wire/ids.js';
 import type { CensusPart, SeenLog, Survivor } from '../../wire/push.js';
 import { hashOfId } from '../memory/known-ids.js';

@@ -4,7 +4,7 @@
  */
 
 import type { GapReason } from '../../wire/client.js';
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId } from '../../wire/ids.js';
 import { othersIn, type Position, shortened } from '../../wire/position.js';
 import { appended } from '../memory/appended.js';

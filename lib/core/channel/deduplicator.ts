@@ -5,7 +5,7 @@
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';

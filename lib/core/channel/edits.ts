@@ -3,8 +3,9 @@
  * unique only for each user. Retention removes the message before its edits, so nothing of them has to be kept.
  */
 import { type Entry, messageIdOf, shownFieldsOf } from '../../wire/entry.js';
-import { bytesOf, NO_PLACE, readDelivered } from '../../wire/entry-bytes.js';
+import { bytesOf, NO_PLACE } from '../../wire/entry-bytes.js';
 import { stampOf } from '../../wire/entry-head.js';
+import { readDelivered } from '../../wire/entry-reader.js';
 import type { Channel } from './channel.js';
 import { editOf } from './entries.js';
 import type { ChannelStore } from './store.js';

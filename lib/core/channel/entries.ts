@@ -1,6 +1,6 @@
 /** Finds entries in the memory of this node, where each has an address. No search takes longer in a longer channel. */
 import { messageIdOf, type NewMessage } from '../../wire/entry.js';
-import { EntryReader } from '../../wire/entry-bytes.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import { IdIndex } from '../memory/id-index.js';
 import { offsetOf, Segments } from '../memory/segments.js';
 import type { Channel } from './channel.js';

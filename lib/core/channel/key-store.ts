@@ -3,8 +3,8 @@
  * entries go to peers, the journal and backups before the logs of their slot, so a node that holds a log has all its values.
  */
 import { type Entry, idToDelete } from '../../wire/entry.js';
-import { EntryReader } from '../../wire/entry-bytes.js';
 import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
 import type { Slices, Work } from '../slices.js';

@@ -3,7 +3,7 @@
  * nodes agree in whatever order entries reach them. Data `null` removes the key. docs/design/keys.md has the whole design.
  */
 import { idToDelete } from '../../wire/entry.js';
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import { SortedList } from '../memory/sorted-list.js';
 import type { KeyLimits } from './options.js';

@@ -4,8 +4,8 @@
  * Otherwise all further entries of its slot in this push are refused too, so that no message is stored without those before it.
  */
 import { bufferOver, isLogId, malformed } from '../../wire/bytes.js';
-import { EntryReader } from '../../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../wire/push.js';

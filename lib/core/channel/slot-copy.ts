@@ -3,7 +3,7 @@
  * one more peer. Entries of all logs are sent in the order of their stamps (times), so a copy never gets a message before an
  * earlier one that is held here.
  */
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import { WIRE_WITH_CENSUS } from '../../wire/handshake.js';
 import type { NodeId } from '../../wire/ids.js';
 import { Pieces } from '../memory/pieces.js';

@@ -1,6 +1,6 @@
 /** What this node holds of one slot: logs and channels. `ChannelStore.slot` creates this object with the first of them. */
 
-import type { EntryReader } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isNewerLog } from '../../wire/log-name.js';

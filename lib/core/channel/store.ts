@@ -4,8 +4,9 @@
  */
 import type { GapReason } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
-import { EntryReader, placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog } from '../../wire/replication.js';

@@ -5,7 +5,8 @@
  * It is a class because V8 creates an object literal in the old generation if many of its kind have lived long, as they do under
  * load. Each would then keep its message in memory until the next major collection.
  */
-import { createEntry, type EntryReader, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { createEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 import { type AppendResult, type Entry, type EntryRequest, positionAfter } from '../types.js';
 import type { Channel } from './channel.js';

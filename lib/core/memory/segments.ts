@@ -3,7 +3,7 @@
  * Segments hold entries in the order in which they came. An entry's address says where it is stored: in which segment, and at
  * which offset. It changes only if `clean` moves the entry out of a segment with few entries left.
  */
-import { EntryReader } from '../../wire/entry-bytes.js';
+
 import {
   clearLocalFlags,
   isRemovedAt,
@@ -14,6 +14,7 @@ import {
   stampAt,
   unmarkDuplicate,
 } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId } from '../../wire/ids.js';
 
 /** An address is the segment's number times this, plus the offset. So this is also the maximum length of a segment. */

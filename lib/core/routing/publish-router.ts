@@ -9,8 +9,9 @@
 
 import { AnswersReader } from '../../wire/answers.js';
 import type { Entry } from '../../wire/entry.js';
-import { newEntry, readAgain, readForwarded } from '../../wire/entry-bytes.js';
+import { newEntry } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
+import { readAgain, readForwarded } from '../../wire/entry-reader.js';
 import { type Forward, ForwardsReader } from '../../wire/forwards.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';

@@ -1,0 +1,391 @@
+/** Reads entries, and checks those that come from peers or from disk. entry-bytes.ts has their layout, and writes them. */
+import { type BufferWithSlices, isLogId, isPublisher, malformed } from './bytes.js';
+import type { Data } from './client.js';
+import { type Entry, messageIdOf, withoutData } from './entry.js';
+import { BACK_AT, createEntry, NO_PLACE, PLACE_BYTES, STAMPS_PER_MS, TAG_FOLLOWS } from './entry-bytes.js';
+import {
+  DATA_IS_ASCII,
+  DATA_IS_BYTES,
+  type EntryBytes,
+  HAS_EXPLICIT_ID,
+  HAS_KIND,
+  HAS_USER,
+  IS_DUPLICATE,
+  IS_ERASED,
+  IS_FIRST,
+  IS_NUMBERED,
+  LOCAL_FLAGS,
+  NAMES_ARE_ASCII,
+  PART,
+  readStamp,
+  readUint32,
+  S_AT,
+  STAMP_AT,
+  stampOfVersion,
+  versionOf,
+} from './entry-head.js';
+import type { LogId, Slot } from './ids.js';
+import { isData } from './json.js';
+import { LIMITS } from './limits.js';
+import { isEnd, MESSAGE_KINDS, type MessageKind } from './message-kind.js';
+import { isLongerThan } from './names.js';
+import { TAGGED_FIELDS, type TaggedFields } from './tagged-fields.js';
+
+/** Flags that only a stored entry may have. With the bit of `PART.run`, it would not be an entry at all. */
+const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
+
+const EMPTY = Buffer.alloc(0) as BufferWithSlices;
+
+/** Reads entries in place, without copying. All fields refer to the entry of the last `read`. */
+export class EntryReader implements EntryBytes {
+  #buffer: BufferWithSlices = EMPTY;
+  #start = 0;
+  #flags = 0;
+  length = 0;
+  s = 0;
+  stamp = 0;
+  /** The number of the channel's previous entry in this log; 0 if none. */
+  previous = 0;
+  slot: Slot = 0;
+  seq = 0;
+  #logAt = 0;
+  #channelAt = 0;
+  #userAt = 0;
+  #publisherAt = 0;
+  #idAt = 0;
+  #kindAt = 0;
+  #dataAt = 0;
+  /** Entries in a row mostly have the same publisher, and then share one string. */
+  #lastPublisher = '';
+
+  /** For bytes that this node wrote: checks nothing. */
+  read(buffer: Buffer, start: number): this {
+    this.#buffer = buffer as BufferWithSlices;
+    this.#start = start;
+    const head = readUint32(buffer, start);
+    this.#flags = head & 4095;
+    this.length = head >>> 12;
+    this.stamp = readStamp(buffer, start + STAMP_AT);
+    this.s = readUint32(buffer, start + S_AT);
+    let at = start + BACK_AT;
+    let back = buffer[at++]!;
+    if (back >= 0x80) {
+      back = readVarint(buffer, at - 1);
+      at = varintEnd;
+    }
+    this.previous = back === 0 ? 0 : this.s - back;
+    this.slot = buffer[at]! | (buffer[at + 1]! << 8);
+    this.#logAt = at + 2;
+    at += 10;
+    this.#channelAt = at;
+    at += 1 + buffer[at]!;
+    this.#userAt = at;
+    if (this.#flags & HAS_USER) at += 1 + buffer[at]!;
+    this.#publisherAt = at;
+    this.seq = 0;
+    if (this.#flags & IS_NUMBERED) {
+      at += 1 + buffer[at]!;
+      this.seq = readVarint(buffer, at);
+      at = varintEnd;
+    }
+    this.#idAt = at;
+    if (this.#flags & HAS_EXPLICIT_ID) at += 1 + buffer[at]!;
+    this.#kindAt = at;
+    let tag = this.#flags & HAS_KIND ? buffer[at++]! : 0;
+    for (; tag & TAG_FOLLOWS; at += 2 + buffer[at + 1]!) tag = buffer[at]!;
+    this.#dataAt = at;
+    return this;
+  }
+
+  /**
+   * For a stored entry from a peer or from disk. Flags of the sender's memory may still be set: see `clearLocalFlags`.
+   * @throws Error if the bytes are malformed
+   */
+  readChecked(buffer: Buffer, start: number, end: number): this {
+    this.readCheckedBody(buffer, start, end);
+    if (this.s === 0 || this.previous < 0 || this.previous >= this.s) malformed('order');
+    if (this.#storedKind === 'ephemeral' || this.#storedKind === 'erased') malformed('kind');
+    return this;
+  }
+
+  /** The same, but the place may be anything. */
+  readCheckedBody(buffer: Buffer, start: number, end: number): this {
+    if (start + PLACE_BYTES > end) malformed('end');
+    this.read(buffer, start);
+    const flags = this.#flags;
+    const isNumbered = (flags & IS_NUMBERED) !== 0;
+    // `#dataAt` is NaN if a name would end beyond the buffer, so the comparison must be negated
+    if (!(this.#dataAt <= start + this.length) || start + this.length > end) malformed('length');
+    if (buffer[this.#channelAt] === 0 || (isNumbered && (this.seq === 0 || buffer[this.#publisherAt] === 0)))
+      malformed('names');
+    if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
+    if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
+    if (start + this.length - this.#dataAt > LIMITS.entryDataBytesMax) malformed('data');
+    return this;
+  }
+
+  get buffer(): Buffer {
+    return this.#buffer;
+  }
+
+  get start(): number {
+    return this.#start;
+  }
+
+  get time(): number {
+    return Math.floor(this.stamp / STAMPS_PER_MS);
+  }
+
+  get version(): string {
+    return this.tagged?.version ?? versionOf(this.stamp, this.log);
+  }
+
+  /** The stamp of the entry, or of the earlier value that it hides, shows again or removes. */
+  get valueStamp(): number {
+    const version = this.tagged?.version;
+    return version === undefined ? this.stamp : stampOfVersion(version);
+  }
+
+  /** The id whose deletion deletes the entry. An edit goes only with its message, because readers could not go back to earlier data. */
+  get deletedAs(): string {
+    const { tagged } = this;
+    return tagged?.replaces ?? tagged?.repeats ?? messageIdOf(this);
+  }
+
+  get lengthWithoutData(): number {
+    return this.#dataAt - this.#start;
+  }
+
+  get log(): LogId {
+    return this.#buffer.latin1Slice(this.#logAt, this.#logAt + 8) as LogId;
+  }
+
+  get channel(): string {
+    return this.#name(this.#channelAt);
+  }
+
+  get user(): string {
+    return this.#flags & HAS_USER ? this.#name(this.#userAt) : '';
+  }
+
+  get publisher(): string {
+    if (!(this.#flags & IS_NUMBERED)) return '';
+    if (!this.#nameIs(this.#publisherAt, this.#lastPublisher)) this.#lastPublisher = this.#name(this.#publisherAt);
+    return this.#lastPublisher;
+  }
+
+  get explicitId(): string {
+    return this.#flags & HAS_EXPLICIT_ID ? this.#name(this.#idAt) : '';
+  }
+
+  get hasUser(): boolean {
+    return (this.#flags & HAS_USER) !== 0;
+  }
+
+  get hasExplicitId(): boolean {
+    return (this.#flags & HAS_EXPLICIT_ID) !== 0;
+  }
+
+  get data(): Data {
+    const [from, to] = [this.#dataAt, this.#start + this.length];
+    if (this.isErased) return 'null';
+    if (this.#flags & DATA_IS_ASCII) return this.#buffer.latin1Slice(from, to);
+    if (this.#flags & DATA_IS_BYTES) return Uint8Array.prototype.slice.call(this.#buffer, from, to);
+    return this.#buffer.utf8Slice(from, to);
+  }
+
+  get kind(): MessageKind | undefined {
+    return this.isErased ? 'erased' : this.#storedKind;
+  }
+
+  get #storedKind(): MessageKind | undefined {
+    return this.#flags & HAS_KIND ? MESSAGE_KINDS[(this.#buffer[this.#kindAt]! & ~TAG_FOLLOWS) - 1] : undefined;
+  }
+
+  get hasTags(): boolean {
+    return this.#dataAt > this.#kindAt + 1;
+  }
+
+  /** Null if it has none. Tags of later releases are skipped. */
+  get tagged(): TaggedFields | null {
+    if (!this.hasTags) return null;
+    const buffer = this.#buffer;
+    const fields: Record<string, unknown> = {};
+    for (let at = this.#kindAt + 1; at < this.#dataAt; at += 2 + buffer[at + 1]!) {
+      const field = TAGGED_FIELDS.find(({ tag }) => tag === (buffer[at]! & ~TAG_FOLLOWS));
+      if (field !== undefined) fields[field.name] = field.parse(buffer.utf8Slice(at + 2, at + 2 + buffer[at + 1]!));
+    }
+    return fields;
+  }
+
+  /** The last message of its channel. */
+  get isEnd(): boolean {
+    return isEnd(this.#storedKind);
+  }
+
+  /** It ends its channel, and the app gets no message for it: see `hasContent`. */
+  get isEndWithoutContent(): boolean {
+    const { kind } = this;
+    return kind === 'failure' || (kind === 'end' && this.data === 'null');
+  }
+
+  /** This message deletes earlier ones. */
+  get isDeletion(): boolean {
+    return (this.#flags & HAS_KIND) !== 0 && this.kind === 'deletion';
+  }
+
+  /** It replaces the data of an earlier message. */
+  get isEdit(): boolean {
+    return this.tagged?.replaces !== undefined;
+  }
+
+  /** The owner has published an earlier value again, to hide it or to show it. */
+  get isRepeat(): boolean {
+    return this.tagged?.repeats !== undefined;
+  }
+
+  /** History lists it, unless it is a duplicate. */
+  get isMessage(): boolean {
+    return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit || this.isRepeat));
+  }
+
+  /** Readers do not get it: it was deleted, and they need neither its `seq`, to detect holes, nor its key, to remove that. */
+  get isVoid(): boolean {
+    return this.isErased && this.seq === 0 && this.tagged?.key === undefined;
+  }
+
+  /** Its data is `null`, or was erased. */
+  get isNull(): boolean {
+    return this.isErased || (this.#start + this.length - this.#dataAt === 4 && this.data === 'null');
+  }
+
+  /** It was deleted, and its data is gone. */
+  get isErased(): boolean {
+    return (this.#flags & IS_ERASED) === IS_ERASED;
+  }
+
+  /** Overwrites the data, but keeps the length, by which copies of an entry are compared. */
+  erase(): void {
+    this.#buffer.fill(0, this.#dataAt, this.#start + this.length);
+    this.#buffer[this.#start]! |= IS_ERASED;
+    this.#flags |= IS_ERASED;
+  }
+
+  get isFirst(): boolean {
+    return (this.#flags & IS_FIRST) !== 0;
+  }
+
+  /** Hidden: another log has or had the same message. */
+  get isDuplicate(): boolean {
+    return (this.#flags & IS_DUPLICATE) !== 0;
+  }
+
+  // Callers nearly always know the names, and comparing them costs less than creating strings.
+
+  isOfLog(log: LogId): boolean {
+    const from = this.#logAt;
+    for (let i = 0; i < 8; i++) if (this.#buffer[from + i] !== log.charCodeAt(i)) return false;
+    return true;
+  }
+
+  isOfChannel(channel: string): boolean {
+    return this.#nameIs(this.#channelAt, channel);
+  }
+
+  isOfUser(user: string): boolean {
+    return this.#flags & HAS_USER ? this.#nameIs(this.#userAt, user) : user === '';
+  }
+
+  isOfPublisher(publisher: string): boolean {
+    return this.#flags & IS_NUMBERED ? this.#nameIs(this.#publisherAt, publisher) : publisher === '';
+  }
+
+  isFrom(user: string, publisher: string): boolean {
+    return this.isOfPublisher(publisher) && this.isOfUser(user);
+  }
+
+  hasId(user: string, explicitId: string): boolean {
+    return this.hasExplicitId && this.#nameIs(this.#idAt, explicitId) && this.isOfUser(user);
+  }
+
+  /**
+   * Creates the object that is delivered. `others`: see `Entry`. Data is checked here and not when a copy arrives, so that copies
+   * and files keep the entry as it was stored.
+   */
+  toEntry(log: LogId, channel: string, others: string): Entry {
+    const entry = createEntry(this, this.tagged, channel, this.#buffer, this.#start, log, this.s, this.time, others);
+    const isValid =
+      (this.#flags & DATA_IS_BYTES) !== 0 || isData(this.#buffer, this.#dataAt, this.#start + this.length);
+    if (!isValid) return withoutData(entry);
+    return entry.hidden ? { ...entry, data: 'null' } : entry;
+  }
+
+  #name(at: number): string {
+    const from = at + 1;
+    const to = from + this.#buffer[at]!;
+    return this.#flags & NAMES_ARE_ASCII ? this.#buffer.latin1Slice(from, to) : this.#buffer.utf8Slice(from, to);
+  }
+
+  #nameIs(at: number, name: string): boolean {
+    if (!(this.#flags & NAMES_ARE_ASCII)) return this.#name(at) === name;
+    const { length } = name;
+    if (this.#buffer[at] !== length) return false;
+    for (let i = 0; i < length; i++) if (this.#buffer[at + 1 + i] !== name.charCodeAt(i)) return false;
+    return true;
+  }
+}
+
+const reader = new EntryReader();
+
+/** For an entry from `newEntry` or `readForwarded` of which only the bytes were kept. */
+export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry {
+  return createEntry(reader.read(buffer, start), reader.tagged, channel, buffer, start, NO_PLACE.log, 0, 0, '');
+}
+
+/**
+ * Reads a publish that a peer has forwarded. Null if its data is not valid, which older nodes have let through.
+ * @throws Error if the bytes are malformed
+ */
+export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
+  reader.readCheckedBody(buffer, start, buffer.length);
+  if (buffer[start + BACK_AT] !== 0 || reader.kind === 'erased' || readUint32(buffer, start) & NOT_FOR_BODIES)
+    malformed('place');
+  const entry = checkNames(reader.toEntry(NO_PLACE.log, reader.channel, ''));
+  // `toEntry` has replaced invalid data
+  return entry.data === 'null' && reader.data !== 'null' ? null : entry;
+}
+
+/** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
+export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
+  if (reader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
+  const { log } = reader;
+  if (!isLogId(log) || !reader.isOfChannel(channel)) malformed('place');
+  return checkNames(reader.toEntry(log, channel, others));
+}
+
+let checkedPublisher = '';
+
+function checkNames(entry: Entry): Entry {
+  const { channel, user, explicitId, publisher, seq } = entry;
+  if (isLongerThan(channel, LIMITS.channelBytesMax) || isLongerThan(user, LIMITS.userBytesMax)) malformed('names');
+  if (isLongerThan(explicitId, LIMITS.messageIdBytesMax) || !Number.isSafeInteger(seq)) malformed('id');
+  if (publisher === checkedPublisher) return entry;
+  if (isLongerThan(publisher, LIMITS.publisherBytesMax) || !isPublisher(publisher)) malformed('publisher');
+  checkedPublisher = publisher;
+  return entry;
+}
+
+/** Where the number last read by `readVarint` ends. */
+let varintEnd = 0;
+
+function readVarint(buffer: Buffer, start: number): number {
+  let at = start;
+  let byte = buffer[at++] ?? 0;
+  let value = byte & 0x7f;
+  for (let scale = 128; byte >= 0x80 && scale <= 2 ** 49; scale *= 128) {
+    byte = buffer[at++] ?? 0;
+    value += (byte & 0x7f) * scale;
+  }
+  varintEnd = at;
+  return value;
+}
