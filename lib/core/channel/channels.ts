@@ -100,7 +100,7 @@ export class Channels {
     this.#eviction = new Eviction(this.store, ports);
     const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
-    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices);
+    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () => this.#journal?.rewriteSoon());
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */

@@ -22,12 +22,13 @@ export class FormerSlots {
   /** The slot whose entries are being removed. */
   #leaving: SlotState | null = null;
 
-  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now' | 'job'>) {
+  /** `onGivenUp` is called after each round of checks in which slots were given up. */
+  constructor(store: ChannelStore, copies: Copies, slices: Pick<Slices, 'now' | 'job'>, onGivenUp: () => void) {
     this.#store = store;
     this.#copies = copies;
     this.#slices = slices;
     this.#checkAll = slices.job(
-      () => this.#checkInSteps(),
+      () => this.#checkInSteps(onGivenUp),
       () => true,
     );
   }
@@ -53,13 +54,17 @@ export class FormerSlots {
     this.#store.giveUp(slot, this.#slices.now);
   }
 
-  *#checkInSteps(): Generator<number, void> {
+  *#checkInSteps(onGivenUp: () => void): Generator<number, void> {
+    let hasGivenUp = false;
     for (const slot of this.#store.slots) {
       yield CHECK_COST;
       if (slot.logs.length === 0) continue;
       this.#copies.forgetFormerHolders(slot);
-      if (this.#isDue(slot)) yield* this.#giveUp(slot);
+      if (!this.#isDue(slot)) continue;
+      yield* this.#giveUp(slot);
+      hasGivenUp = true;
     }
+    if (hasGivenUp) onGivenUp();
   }
 
   /** Its entries go first, one by one, as retention would remove them. */

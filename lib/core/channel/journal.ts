@@ -121,6 +121,11 @@ export class Journal {
     this.#stepAt = Number.POSITIVE_INFINITY;
   }
 
+  /** For text that may have been deleted minutes ago, on other nodes. */
+  rewriteSoon(): void {
+    this.#rewrittenAt = Number.NEGATIVE_INFINITY;
+  }
+
   /** Whether the journal has grown much since the last rewrite, or contains deleted messages and is `DELETED_KEPT_MS` old. */
   needsRewrite(now: number): boolean {
     const { journalGrowth, journalBytesMin } = this.#store.options;

@@ -32,7 +32,8 @@ export class NodeDoor implements Door {
 
   read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
     const answer: Parameters<Core['history']>[3] = (result) => {
-      if (!result.ok) return;
+      // a page that ends early, before a value that is not committed, is not the whole state
+      if (!result.ok || result.value.hasMore) return;
       const texts = historyAnswer(result.value, ({ data }) => textsIn(data)).messages.flat();
       this.#later(() => done(texts));
     };

@@ -111,11 +111,18 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     });
   }
 
-  /** The states here fit into one page. */
+  /** The states here fit into one page. One that ends early, before a value that is not committed, counts as no answer. */
   #query(kind: ReadKind, channel: string, done: (messages: readonly WireMessage[] | undefined) => void): void {
     const request = { type: 'history', channel, limit: READ_LIMIT, ...(kind === 'state' && { after: kind }) } as const;
     this.#soon((now) =>
-      this.core.query(request, (answer) => done((answer as ServerMessageOf<'history'>).messages), now),
+      this.core.query(
+        request,
+        (answer) => {
+          const { messages, more } = answer as ServerMessageOf<'history'>;
+          done(more ? undefined : messages);
+        },
+        now,
+      ),
     );
   }
 
