@@ -7,16 +7,26 @@ import { SCENARIOS } from './delivery/scenarios/all.js';
 import { runMutants } from './driver.js';
 import type { Family } from './family.js';
 import { FAMILY as growth } from './growth/family.js';
+import { FAMILY as judge } from './judge/family.js';
 import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
 
-const FAMILIES: readonly Family[] = [membership, delivery, ownership, growth, presence];
+const FAMILIES: readonly Family[] = [membership, judge, delivery, ownership, growth, presence];
 const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   membership: [
     'a node does not notice that it has stalled',
     'no node dials dead members',
     'forgotten members leave no tombstones',
+  ],
+  judge: [
+    'a lease never lapses',
+    'requests that waited through a stall are applied',
+    'a clearing is not passed on once its entry is removed',
+    'a census also removes entries that its sender has never had',
+    'a backup includes slots that the node has handed over',
+    'the key of a user who has left is only hidden',
+    'what an owner decides about a key outranks newer values',
   ],
   delivery: DELIVERY_MUTANTS.filter(({ quick }) => quick).map(({ name }) => name),
 };

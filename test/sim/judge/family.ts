@@ -1,5 +1,6 @@
 /** `npm run sim -- judge`: every operation meets every fault, and the model (../model) judges what users see. */
 import type { Family } from '../family.js';
+import { JUDGE_MUTANTS } from './mutants.js';
 import { type JudgeOutcome, runJudge } from './run.js';
 import { type JudgeScenario, makeJudgeScenario } from './scenario.js';
 
@@ -28,5 +29,13 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
     runsMin: 200,
     names: ['publish', 'set', 'remove', 'edit', 'end', 'delete', 'clear', 'history', 'state', 'exists', 'unknown'],
   },
-  mutants: [],
+  mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant.seeds) })),
 };
+
+function detect(seeds: readonly number[]): string | undefined {
+  for (const seed of seeds) {
+    const [first] = runJudge(makeJudgeScenario(seed, 'swarm')).violations;
+    if (first !== undefined) return `seed ${seed}, ${first.rule}: ${first.what.slice(0, 140)}`;
+  }
+  return undefined;
+}

@@ -32,6 +32,8 @@ export interface JudgeOutcome {
 
 /** After the last answer: bound keys have followed their holders, and readers have everything. */
 const SETTLE_MS = 11_000;
+const AWAY_MS = 8_100;
+const RETURN_MS = 2_500;
 const MEET_MS = 2_000;
 const POLL_MS = 100;
 const REST_MS = 16.5 * 60_000;
@@ -86,6 +88,7 @@ class JudgeRun {
       if (isBusy())
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
       this.#lookAfter(SETTLE_MS);
+      this.#bringUsersBack();
       if (scenario.rests) this.#rest();
       const limitsOf = (channel: string) => ({
         ...ruleOf(options, channel).history,
@@ -211,6 +214,18 @@ class JudgeRun {
     const outage = { kind, nodes: hosts.map(String), from: this.#time, to: NEVER };
     this.#callers.history.outages.push(outage);
     return outage;
+  }
+
+  /** What has gone with a user, or was deleted meanwhile, must stay away. */
+  #bringUsersBack(): void {
+    const { channels, faults } = this.#scenario;
+    const places = USERS.flatMap((user) => channels.map((channel) => ({ user, channel })));
+    if (faults.some((step) => 'isBound' in step)) {
+      for (const place of places) this.#callers.perform({ kind: 'leave', ...place });
+      this.#world.run(this.#world.now + AWAY_MS);
+    }
+    for (const place of places) this.#callers.perform({ kind: 'join', after: 'start', ...place });
+    this.#lookAfter(RETURN_MS);
   }
 
   #rest(): void {

@@ -11,12 +11,16 @@ const LATE_MS = 12_000;
 const SKEW_MS = 150;
 /** A bound key follows its holder, and a key expires, within this time. */
 const FOLLOW_MS = 8_000;
+/** Users whom a fault has kept away are back within this time. */
+const RETURN_MS = 45_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;
 /** docs/state.md: a key takes about 500 bytes more, and its channel 600. */
 const KEY_BYTES = 1_100;
 /** An empty channel is remembered for a day, so that its readers get no needless gap. */
 const CHANNEL_BYTES = 450;
+/** A write that was answered within this time cannot have been tried at a second owner. */
+const FIRST_TRY_MS = 5;
 const ID_KEPT_MS = 110_000;
 
 export class ChannelModel {
@@ -26,6 +30,8 @@ export class ChannelModel {
   /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
   readonly stored: readonly Write[];
   readonly readings: readonly ReaderRecord[];
+  /** Keys and edits that two owners may have stored. */
+  readonly #disputable: readonly Write[];
   readonly #limits: ChannelLimits;
   readonly #timeline: Timeline;
   /** The latest time at which each write can have taken its place. */
@@ -42,6 +48,11 @@ export class ChannelModel {
     }
     this.writes = all.filter((write) => this.mayBeStored(write));
     this.stored = this.writes.filter((write) => write.outcome === 'stored' && !this.#mayBeRepeat(write));
+    this.#disputable = this.writes.filter(
+      (write) =>
+        (write.key ?? write.target) !== undefined &&
+        (write.returnedAt - write.calledAt > FIRST_TRY_MS || this.writes.some((other) => hasSameId(other, write))),
+    );
   }
 
   /**
@@ -92,7 +103,7 @@ export class ChannelModel {
     const later = [write, ...this.mayFollow(write, at)];
     // an owner writes too: it removes bound and expired keys, and repeats a value or an edit that readers may disagree on
     const expiring = this.writes.filter((other) => other.kind === 'set' && this.#mayExpire(other, NEVER));
-    const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.writes.filter((w) => w.key ?? w.target);
+    const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.#disputable;
     const entries = [...later, ...expiring, ...disputed];
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;
@@ -117,15 +128,23 @@ export class ChannelModel {
     );
   }
 
-  /** The holder of this bound value has surely been away for long enough, by this time. */
+  /**
+   * The holder of this bound value has surely been away for long enough, by this time. The nodes cannot tell a user whom they did not
+   * see leave from one whom a fault keeps away, so that user gets the value back by returning soon.
+   */
   isUnbound(set: Write, at: number): boolean {
     if (!set.isBound) return false;
     const own = this.readings.filter(({ user }) => user === set.user);
     const setAt = this.#placedBy.get(set)!;
-    return [setAt, ...own.map(({ endedAt }) => endedAt).filter((endedAt) => endedAt > setAt)].some((leftAt) => {
+    const isAway = (from: number, to: number) => !own.some(({ calledAt, endedAt }) => calledAt < to && endedAt > from);
+    const isGoneSince = (leftAt: number, wasSeen: boolean): boolean => {
       const goneAt = this.#timeline.afterCalm(leftAt, FOLLOW_MS);
-      return goneAt < at && !own.some(({ calledAt, endedAt }) => calledAt < goneAt && endedAt > leftAt);
-    });
+      const finalAt = wasSeen ? goneAt : this.#timeline.afterCalm(leftAt, RETURN_MS);
+      return goneAt < at && isAway(leftAt, Math.min(at, finalAt));
+    };
+    const wasSeen = ({ subscribedAt, endedAt }: ReaderRecord): boolean =>
+      subscribedAt < endedAt && this.#timeline.isCalm(endedAt - FOLLOW_MS, endedAt + FOLLOW_MS);
+    return isGoneSince(setAt, false) || own.some((r) => r.endedAt > setAt && isGoneSince(r.endedAt, wasSeen(r)));
   }
 
   hasExpired(set: Write, at: number): boolean {

@@ -47,6 +47,12 @@ class Story {
     return this;
   }
 
+  returns(at: number): this {
+    const times = { calledAt: at * 1_000, subscribedAt: at * 1_000, endedAt: NEVER };
+    this.history.readings.push({ user: 'ann', channel: 'room', ...times, events: [] });
+    return this;
+  }
+
   away(from: number, to: number, nodes: string, kind: Outage['kind'] = 'unreachable'): this {
     this.history.outages.push({ kind, nodes: [...nodes], from: from * 1_000, to: to * 1_000 });
     return this;
@@ -197,6 +203,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     bound().reader(5, 'x').read(7, 'state', 'x'),
   ],
   [
+    'a bound key returns with a holder who was seen to leave',
+    'bound-key-goes',
+    bound().reader(15, 'x').returns(30).read(31, 'state', 'x'),
+    bound().reader(15, 'x').away(14, 16, 'a').returns(30).read(31, 'state', 'x'),
+  ],
+  [
     'a key outlives its age',
     'key-expires',
     story().keeps({ keyAgeMs: 5_000 }).set(1, 'x').read(20, 'state', 'x'),
@@ -210,7 +222,7 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     repeated('bob').reader(NEVER, 'x', 'gap'),
     repeated().reader(NEVER, 'x'),
   ],
-  ['a reader that has left had skipped a message', 'no-silent-hole', two().reader(60, 'y'), two().reader(60, 'x')],
+  ['a reader that has left had skipped a message', 'no-silent-hole', two().reader(3, 'y'), two().reader(3, 'x')],
   [
     'a reader is not told of a clearing',
     'deletion-reaches-readers',

@@ -44,7 +44,7 @@ export interface Violation {
   readonly time: number;
 }
 
-/** A call has its answer within this time, unless the cluster is changing. */
+/** A call has its answer, and readers have its message, within this time, unless the cluster is changing. */
 const ANSWER_MS = 8_000;
 /** Deleted text has left backups, the disk, and the memory, after a calm time of this length. */
 const BACKUP_MS = 2_000;
@@ -267,7 +267,7 @@ class Judge {
         }
       }
     }
-    const staysToEnd = reading.endedAt === NEVER;
+    const staysFor = ({ returnedAt }: Write) => reading.endedAt >= this.#timeline.afterCalm(returnedAt, ANSWER_MS);
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
@@ -277,11 +277,11 @@ class Judge {
         (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, other.returnedAt),
       );
       const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
-      if (staysToEnd || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
+      if (staysFor(write) || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
     }
-    for (const write of staysToEnd ? screen.keys() : []) {
+    for (const write of screen.keys()) {
       const deletion = channel.deletionOf(write, NEVER);
-      if (deletion !== undefined && gapAt < deletion.calledAt)
+      if (deletion !== undefined && staysFor(deletion) && gapAt < deletion.calledAt)
         this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
     }
   }

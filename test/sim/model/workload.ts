@@ -104,8 +104,12 @@ export class OperationMix {
         return [this.#write(kind, this.#caller(channel, user), { user, id, key })];
       }
       case 'set':
-      case 'remove':
         return [this.#write(choice, this.#caller(channel), { key })];
+      case 'remove': {
+        // also the keys of old races, which nothing sets again
+        const sets = this.#writes.filter((write) => write.channel === channel && write.kind === 'set');
+        return [this.#write(choice, this.#caller(channel), { key: sets[this.#number % sets.length]?.key ?? key })];
+      }
       case 'bind':
         return [this.#write('set', { channel, user: random.pick(USERS) }, { key, isBound: true })];
       case 'lock': {

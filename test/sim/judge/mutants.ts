@@ -1,0 +1,100 @@
+/** Deliberate bugs in how the core keeps what is gone away, and how an owner learns that it is replaced. */
+import type { Edit } from '../edited.js';
+
+export interface JudgeMutant {
+  readonly name: string;
+  readonly edit: Edit;
+  /** Seeds that detect it. Several, because a change of the product's timing may let one of them miss it. */
+  readonly seeds: readonly number[];
+}
+
+const inChannel = (file: string, find: string, replace: string): Edit => ({
+  file: `core/channel/${file}`,
+  find,
+  replace,
+});
+
+export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
+  {
+    name: 'a lease never lapses',
+    edit: inChannel('lease', 'return now - this.#confirmedAt >= ms &&', 'return false &&'),
+    seeds: [4, 41],
+  },
+  {
+    name: 'an owner without a lease still answers reads',
+    edit: {
+      ...inChannel('channels', '!this.lease.isHeld || this.#owner.isPaused', 'false'),
+      alsoEdit: { file: 'core/history/local-reads', find: 'this.#channels.lease.isValid(now)', replace: 'true' },
+    },
+    seeds: [41, 75],
+  },
+  {
+    name: 'requests that waited through a stall are applied',
+    edit: inChannel(
+      'lease',
+      'now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now)',
+      'false',
+    ),
+    seeds: [91, 143],
+  },
+  {
+    name: 'a node that has missed removed entries keeps the older ones',
+    edit: inChannel('gone', 'hasMissed = true;', ''),
+    seeds: [17],
+  },
+  {
+    name: 'a clearing is not passed on once its entry is removed',
+    edit: inChannel('gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
+    seeds: [39, 53],
+  },
+  {
+    name: 'a census also removes the values that its sender keeps',
+    edit: inChannel('census', '!this.#survivors.has(censusName(entry.channel, key))', 'true'),
+    seeds: [72],
+  },
+  {
+    name: 'a census also removes entries that its sender has never had',
+    edit: inChannel('census', 'wasSeen && ', ''),
+    seeds: [6, 72],
+  },
+  {
+    name: 'a backup includes slots that the node has handed over',
+    edit: inChannel('channels', '!this.copies.hasHandedOver(slot)', 'true'),
+    seeds: [2, 7],
+  },
+  {
+    name: 'a former holder keeps its slots',
+    edit: inChannel('former-slots', 'if (this.#isDue(slot))', 'if (false)'),
+    seeds: [38],
+  },
+  {
+    name: 'a journal with deleted text is not rewritten',
+    edit: inChannel('journal', 'hasDeleted || ', ''),
+    seeds: [11, 12],
+  },
+  {
+    name: 'the key of a missing user is removed for good',
+    edit: inChannel('key-upkeep', "presence === 'left' || isWhole", 'true'),
+    seeds: [58],
+  },
+  {
+    name: 'the key of a user who has left is only hidden',
+    edit: inChannel('key-upkeep', "presence === 'left' || isWhole", 'false'),
+    seeds: [7, 9],
+  },
+  {
+    name: 'what an owner decides about a key outranks newer values',
+    edit: inChannel('key-upkeep', 'return versionAfter(version, this.#ports.timeAt(this.#now));', 'return undefined;'),
+    seeds: [33, 42],
+  },
+  {
+    name: 'keys do not expire',
+    edit: inChannel('key-upkeep', 'yield* this.#removeExpired(ofChannel);', ';'),
+    seeds: [32, 51],
+  },
+  {
+    name: 'a new copy gets no values that have left the history',
+    edit: inChannel('slot-copy', 'store.keys.keepsIn(slot.number)', 'false'),
+    seeds: [2, 7],
+  },
+];
