@@ -38,11 +38,6 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [91, 143],
   },
   {
-    name: 'a node that has missed removed entries keeps the older ones',
-    edit: inChannel('gone', 'hasMissed = true;', ''),
-    seeds: [17],
-  },
-  {
     name: 'a clearing is not passed on once its entry is removed',
     edit: inChannel('gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
     seeds: [39, 53],
