@@ -38,7 +38,7 @@ async function packageIn(folder: string): Promise<Record<'dependencies' | 'peerD
 
 /** `18.0.0` for `>=18`, and `2.5.5` for `^2.5.5`. */
 function lowestOf(range: string): string {
-  const [major, minor = 0, patch = 0] = range.replace(/^(\^|>=)/, '').split('.');
+  const [major, minor = 0, patch = 0] = range.replace(/^(\^|~|>=)/, '').split('.');
   return `${major}.${minor}.${patch}`;
 }
 
