@@ -3,6 +3,8 @@ import { type Platform, type PlatformSocket, WEB } from './platform.js';
 
 /** The largest frame that the client accepts from a node. */
 const PAYLOAD_BYTES_MAX = 16 * 1_024 * 1_024;
+/** How long `ws` waits for the node's close frame. By default, a silent node would keep the process alive for 30 s. */
+const CLOSE_TIMEOUT_MS = 1_000;
 
 export const NODE: Platform = {
   ...WEB,
@@ -11,7 +13,16 @@ export const NODE: Platform = {
     const ws = await import('ws').catch(() => undefined);
     if (ws?.WebSocket === undefined) return WEB.loadSocket(apiKey);
     const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
-    const options = { headers, perMessageDeflate: false, maxPayload: PAYLOAD_BYTES_MAX };
-    return (url, protocol) => new ws.WebSocket(url, [protocol], options) as PlatformSocket;
+    const options = {
+      headers,
+      perMessageDeflate: false,
+      maxPayload: PAYLOAD_BYTES_MAX,
+      closeTimeout: CLOSE_TIMEOUT_MS,
+    };
+    return (url, protocol, user) => {
+      // a node that gets the API key does not wait for `connect`
+      const query = apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
+      return new ws.WebSocket(url + query, [protocol], options) as PlatformSocket;
+    };
   },
 };

@@ -2,7 +2,7 @@
 import { HalodError } from '../wire/errors.js';
 import type { TransportName } from './transports/transport.js';
 
-/** The part of a WebSocket that the client uses. Only the package `ws` has `terminate`. */
+/** The part of a WebSocket that the client uses. */
 export interface PlatformSocket {
   onopen: (() => void) | null;
   onmessage: ((event: { data: unknown }) => void) | null;
@@ -10,14 +10,16 @@ export interface PlatformSocket {
   onerror: (() => void) | null;
   send(data: string | Uint8Array<ArrayBuffer>): void;
   close(code: number, reason: string): void;
-  terminate?(): void;
 }
+
+/** `user`: whom an app with the API key acts as. */
+type OpenSocket = (url: string, protocol: string, user?: string) => PlatformSocket;
 
 export interface Platform {
   /** The transports to try, unless the application chooses others. */
   readonly transports: readonly TransportName[];
   /** Rejects with a HalodError if this platform has no WebSocket, or none that can send the API key. */
-  loadSocket(apiKey: string | undefined): Promise<(url: string, protocol: string) => PlatformSocket>;
+  loadSocket(apiKey: string | undefined): Promise<OpenSocket>;
   /** Calls `check` whenever connections may have died unnoticed. Returns a function that stops that. */
   watch(check: (hasNetworkChanged: boolean) => void): () => void;
   parseJson(text: string): unknown;

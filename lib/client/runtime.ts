@@ -118,9 +118,10 @@ export class Runtime {
   }
 }
 
+/** `bytes` is a multiple of 3, so base64 needs no padding. */
 function randomName(bytes: number): string {
   const array = new Uint8Array(bytes);
   // React Native has no `crypto`; these names must be unique, but need not be secret
   const text = encodeBase64(globalThis.crypto?.getRandomValues?.(array) ?? array.map(() => Math.random() * 256));
-  return text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '');
+  return text.replaceAll('+', '-').replaceAll('/', '_');
 }

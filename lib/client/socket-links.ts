@@ -61,8 +61,6 @@ export function overWebSocket(ports: LinkPorts): Link {
     close() {
       isClosed = true;
       socket?.close(1000, '');
-      // the package ws would keep the process alive for 30 s if the node does not answer
-      if (socket?.terminate) afterCloseTimeout(() => socket!.terminate!());
     },
   };
 }

@@ -8,11 +8,14 @@ export function encodeBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
+/** For what clients send. `atob` alone would accept white space, and values that are no text. @throws HalodError `bad-request` */
+export function decodeStrictBase64(value: unknown): Uint8Array {
+  if (typeof value === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return decodeBase64(value);
+  throw new HalodError('bad-request', 'data is not base64');
+}
+
 /** @throws HalodError `bad-request` */
-export function decodeBase64(value: unknown): Uint8Array {
-  if (typeof value !== 'string' || !/^[A-Za-z0-9+/]*={0,2}$/.test(value)) {
-    throw new HalodError('bad-request', 'data is not base64');
-  }
+export function decodeBase64(value: string): Uint8Array {
   let text: string;
   try {
     text = atob(value);

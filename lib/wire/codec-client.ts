@@ -4,7 +4,7 @@
  */
 
 import { startWithLast } from './after.js';
-import { decodeBase64, encodeBase64 } from './base64.js';
+import { decodeStrictBase64, encodeBase64 } from './base64.js';
 import type { ClientMessage, Data, PresenceRequest, PublishItem, ServerMessage, WireMessage } from './client.js';
 import { ANONYMOUS, type Entry, positionAfter, shownFieldsOf } from './entry.js';
 import { plainError } from './error-meanings.js';
@@ -86,7 +86,7 @@ function jsonDataOf({ data, encoding }: Fields): Data {
   if (encoding !== undefined && encoding !== 'base64')
     throw new HalodError('bad-request', 'encoding must be base64 or absent');
   if (data === TOO_DEEP) throw tooDeep();
-  return encoding === undefined ? (data as string) : decodeBase64(JSON.parse(data as string));
+  return encoding === undefined ? (data as string) : decodeStrictBase64(JSON.parse(data as string));
 }
 
 /** Passes the message to `handler`, or an error if it is not valid. */

@@ -87,7 +87,7 @@ test('each message arrives once and in order, however two overlapping connection
     for (const rest of onNewer) s.receive(newer, rest);
     const wanted = entries.map(({ id }) => id);
     if (wanted.join() !== s.seen.join()) throw new Error(`wanted ${wanted.join()}\n   saw ${s.seen.join()}`);
-    const end = parsePosition(s.core.readers.positionOf('room')!);
+    const end = parsePosition(s.core.readers.get('room')!.knownPosition!);
     for (const { log, index } of entries) if ((end.get(log) ?? 0) < index) throw new Error('the position fell behind');
   });
   t.notThrows(() => fc.assert(property, { numRuns: 500 }));

@@ -52,7 +52,7 @@ test('a subscription that is not active yet is exported with the start that the 
   s.core.subscribe('room', 'now');
   const { channels } = s.core.readers.export();
   t.is(channels['room']!.position, 'now');
-  t.is(s.core.readers.positionOf('room'), undefined);
+  t.is(s.core.readers.get('room')?.knownPosition, undefined);
   const next = new ScriptedClient({}, { version: 1, channels }).start();
   next.core.subscribe('room');
   next.accept();
@@ -78,7 +78,7 @@ test('the position names every log from which the client has a message', (t) => 
   s.receive(s.newestConnection, message('room', 'm1', `${L1}.1`), message('room', 'm2', `${L2}.1~${L1}.1`));
   s.receive(s.newestConnection, message('room', 'm3', `${L1}.2~${L2}.1`), message('room', 'm2', `${L2}.1~${L1}.1`));
   t.deepEqual(s.seen, ['m1', 'm2', 'm3']);
-  t.is(s.core.readers.positionOf('room'), `1~${L2}.1~${L1}.2`);
+  t.is(s.core.readers.get('room')?.knownPosition, `1~${L2}.1~${L1}.2`);
 });
 
 test('the position of a message also names logs that the client knows but the node does not', (t) => {
@@ -288,7 +288,7 @@ test('a gap removes lost logs from the position, but does not lower it in the ot
   s.receive(s.newestConnection, message('room', 'm1', `${L1}.1`), message('room', 'm2', `${L2}.9~${L1}.1`));
   // the position of the gap does not name L1, so that log is lost
   s.receive(s.newestConnection, { type: 'gap', channel: 'room', reason: 'lost', position: `1~${L2}.3` });
-  t.is(s.core.readers.positionOf('room'), `1~${L2}.9`);
+  t.is(s.core.readers.get('room')?.knownPosition, `1~${L2}.9`);
 });
 
 test('a client that reconnects does not name lost logs in its position, so that it does not get the same gap again', (t) => {

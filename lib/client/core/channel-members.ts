@@ -14,7 +14,7 @@ export interface MembersChange {
 
 export class ChannelMembers {
   /** This client's own presence state, and when it was set. */
-  #state: unknown;
+  state: unknown;
   #stateAt: number;
   /** By user; null before the first list, and if there are too many members to list. */
   #members: Map<string, PresentMember> | null = null;
@@ -22,16 +22,12 @@ export class ChannelMembers {
   #version = '';
 
   constructor(state: unknown, now: number) {
-    this.#state = state;
+    this.state = state;
     this.#stateAt = now;
   }
 
-  get state(): unknown {
-    return this.#state;
-  }
-
   setState(state: unknown, now: number): void {
-    this.#state = state;
+    this.state = state;
     this.#stateAt = now;
   }
 
@@ -39,7 +35,7 @@ export class ChannelMembers {
   requestAt(now: number): PresenceRequest {
     const ageMs = Math.max(0, Math.round(now - this.#stateAt));
     return {
-      ...(this.#state === undefined ? {} : { state: this.#state, ageMs }),
+      ...(this.state === undefined ? {} : { state: this.state, ageMs }),
       ...(this.#version === '' ? {} : { known: this.#version }),
     };
   }

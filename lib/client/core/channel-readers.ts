@@ -100,11 +100,6 @@ export class ChannelReaders {
     return this.#readers.get(channel)?.members ?? null;
   }
 
-  /** undefined before the first position is known. */
-  positionOf(channel: string): string | undefined {
-    return this.#readers.get(channel)?.knownPosition;
-  }
-
   get(channel: string): ChannelReader | undefined {
     return this.#readers.get(channel);
   }

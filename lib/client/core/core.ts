@@ -155,11 +155,8 @@ export class ClientCore extends BaseCore implements ManagedCore {
       case 'members':
       case 'members-changed':
         return this.readers.onMembers(m);
-      case 'published':
-      case 'pong':
-        return;
       default:
-        m satisfies never;
+        m.type satisfies 'published' | 'pong';
     }
   }
 

@@ -6,12 +6,13 @@ import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { ConnectionOptions, ConnectionPorts } from './ports.js';
 
 export class Token {
+  value: string | undefined;
+  /** When to ask the application for a new one. */
+  requestAt = NEVER;
   readonly #options: ConnectionOptions;
   readonly #ports: ConnectionPorts;
   readonly #isRenewable: boolean;
-  #value: string | undefined;
   #isRequested = false;
-  #requestAt = NEVER;
   /** Consecutive tokens that a node has refused. */
   #tries = 0;
   /** Consecutive connections that a node has refused for now. */
@@ -21,25 +22,17 @@ export class Token {
     this.#options = options;
     this.#ports = ports;
     this.#isRenewable = options.token === 'callback';
-    if (typeof options.token === 'object') this.#value = options.token.value;
-  }
-
-  get value(): string | undefined {
-    return this.#value;
+    if (typeof options.token === 'object') this.value = options.token.value;
   }
 
   /** The application has to give a token before a connection is opened. */
   get isMissing(): boolean {
-    return this.#isRenewable && this.#value === undefined;
-  }
-
-  get requestAt(): number {
-    return this.#requestAt;
+    return this.#isRenewable && this.value === undefined;
   }
 
   /** Asks the application for a new token. Returns false if it cannot give one. */
   request(): boolean {
-    this.#requestAt = NEVER;
+    this.requestAt = NEVER;
     if (this.#isRenewable && !this.#isRequested) this.#ports.requestToken();
     this.#isRequested = true;
     return this.#isRenewable;
@@ -47,13 +40,13 @@ export class Token {
 
   /** `value` is undefined to do without the current token from now on. */
   set(value: string | undefined): void {
-    if (this.#isRenewable) this.#value = value;
+    if (this.#isRenewable) this.value = value;
   }
 
   /** The application has answered. It is asked again at `retryAt`. */
   onAnswer(retryAt = NEVER): void {
     this.#isRequested = false;
-    this.#requestAt = retryAt;
+    this.requestAt = retryAt;
   }
 
   onAccepted(): void {
@@ -66,10 +59,10 @@ export class Token {
     // another connection was refused with this token before, so a new one has been or will be requested
     if (this.isMissing) return true;
     if (!this.#isRenewable || this.#tries++ >= CLIENT_LIMITS.tokenTriesMax) return false;
-    this.#value = undefined;
+    this.value = undefined;
     if (this.#tries === 1) return this.request();
     const waitMs = backoffMs(this.#options, this.#tries - 2, this.#ports.random.next());
-    this.#requestAt = now + CLIENT_LIMITS.tokenRetryMs + waitMs;
+    this.requestAt = now + CLIENT_LIMITS.tokenRetryMs + waitMs;
     return true;
   }
 

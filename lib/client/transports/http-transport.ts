@@ -4,18 +4,33 @@
  */
 
 import type { After, ClientMessage, ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
-import { CLOSED_ABNORMALLY } from '../../wire/errors.js';
+import { CLOSED_ABNORMALLY, HalodError } from '../../wire/errors.js';
 import { EMPTY_POSITION, formatPosition } from '../../wire/position.js';
 import { targetOf } from '../../wire/queries.js';
+import type { Platform } from '../platform.js';
 import { HttpReader, type ReaderHost, type UrlQuery } from './http-reader.js';
 import { refusalOf } from './http-refusal.js';
 import { decodeAllData, encodeItems } from './json.js';
-import type { TransportConnection, TransportContext, TransportEvents } from './transport.js';
+import type {
+  OpenTransport,
+  TransportConnection,
+  TransportContext,
+  TransportEvents,
+  TransportName,
+} from './transport.js';
 
 /** The answer to `hello=user`. Earlier releases only name the user. */
 type Hello = { user: string } & Partial<ServerMessageOf<'connected'>>;
 
-export class HttpTransport implements TransportConnection, ReaderHost {
+/** @throws HalodError if the transport can never work on this platform */
+export function loadHttp(platform: Platform, name: TransportName): OpenTransport {
+  if (typeof fetch === 'undefined' || !platform.transports.includes(name)) {
+    throw new HalodError('bad-request', `this platform has no fetch that works for ${name}`);
+  }
+  return (url, events, context) => new HttpTransport(url, events, context, name === 'sse');
+}
+
+class HttpTransport implements TransportConnection, ReaderHost {
   ownChannel: string | undefined;
   helloUrl = '';
   readonly #events: TransportEvents;

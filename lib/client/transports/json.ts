@@ -45,7 +45,7 @@ interface Encoded {
 function decodeData<T extends WireMessage>(message: T): T {
   if ((message as Encoded).encoding !== 'base64') return message;
   const { encoding: _, ...rest } = message as T & Encoded;
-  return { ...rest, data: decodeBase64(message.data) } as unknown as T;
+  return { ...rest, data: decodeBase64(message.data as string) } as unknown as T;
 }
 
 /** `decodeData` for all data in any message from a node. */

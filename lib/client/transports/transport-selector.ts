@@ -23,11 +23,8 @@ const FAILED_SKIP_MS = 300_000;
 export function loaderOf(name: TransportName, platform: Platform, apiKey: string | undefined): LoadTransport {
   if (name === 'websocket') return () => loadWebSocket(platform, apiKey);
   return async () => {
-    if (typeof fetch === 'undefined' || !platform.transports.includes(name)) {
-      throw new HalodError('bad-request', `this platform has no fetch that works for ${name}`);
-    }
-    const { HttpTransport } = await import('./http-transport.js');
-    return (url, events, context) => new HttpTransport(url, events, context, name === 'sse');
+    const { loadHttp } = await import('./http-transport.js');
+    return loadHttp(platform, name);
   };
 }
 

@@ -8,16 +8,12 @@ import type { OpenTransport, TransportConnection, TransportEvents } from './tran
 const SUBPROTOCOL = 'halod.v1.json';
 /** The longest frame sent, unless one message is longer. Nodes accept 1 MiB, and a character takes at most three bytes. */
 const FRAME_CHARS_MAX = 300_000;
-/** How long to wait for the node's close frame before the connection of `ws` is cut. */
-const CLOSE_TIMEOUT_MS = 1_000;
 
 export async function loadWebSocket(platform: Platform, apiKey: string | undefined): Promise<OpenTransport> {
   const openSocket = await platform.loadSocket(apiKey);
   return (url, events, { clientAgeMs, parseJson, user }) => {
-    // a node that gets the API key does not wait for `connect`
-    const query = apiKey && user ? `&relay=1&user=${encodeURIComponent(user)}` : '';
-    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}${query}`;
-    return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL), events, parseJson);
+    const socketUrl = `${url.replace(/^http/i, 'ws').replace(/\/+$/, '')}/v1/ws?age=${clientAgeMs()}`;
+    return new WebSocketTransport(openSocket(socketUrl, SUBPROTOCOL, user), events, parseJson);
   };
 }
 
@@ -64,9 +60,6 @@ class WebSocketTransport implements TransportConnection {
     socket.onclose = null;
     // a reason may have 123 bytes, and a character takes at most three
     socket.close(code, reason.slice(0, 41));
-    if (socket.terminate === undefined) return;
-    const timer = setTimeout(() => socket.terminate?.(), CLOSE_TIMEOUT_MS);
-    socket.onclose = () => clearTimeout(timer);
   }
 
   #flush(): void {
@@ -75,7 +68,6 @@ class WebSocketTransport implements TransportConnection {
     const text = length === 1 ? this.#outgoing[0]! : `[${this.#outgoing.join(',')}]`;
     this.#outgoing = [];
     this.#outgoingChars = 0;
-    if (this.#isClosed) return;
     try {
       this.#socket.send(text);
     } catch {

@@ -107,7 +107,9 @@ export class ClientProgram extends ConnectedProgram implements Program {
 
   get isReading(): boolean {
     const isConnected = this.core.state.state === 'connected';
-    return isConnected && this.#plan.reads.every((channel) => this.core.readers.positionOf(channel) !== undefined);
+    return (
+      isConnected && this.#plan.reads.every((channel) => this.core.readers.get(channel)?.knownPosition !== undefined)
+    );
   }
 
   get #reader(): string {
