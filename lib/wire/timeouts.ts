@@ -34,6 +34,8 @@ export const TIMEOUTS = {
   readMs: 5_000,
   /** A client tries such a request for this long. */
   queryMs: 10_000,
+  /** It waits this much longer if the node that has the request is still connected, because the answer may be arriving slowly. */
+  slowAnswerMs: 80_000,
 
   // a connection
   /** A client waits this long for a socket to open at first: longer than most handshakes, but short enough for a waiting user. */
@@ -56,6 +58,8 @@ export const TIMEOUTS = {
   suspectMs: 2_000,
   /** If nothing arrives within this time after that ping, the connection counts as lost. */
   suspectGraceMs: 3_000,
+  /** After such a loss the client tolerates longer silences, until there has been none for this long. */
+  slowLinkMs: 30_000,
 
   // streams and long-polls
   /** How long a node holds a poll while there are no messages, by default and at most. */

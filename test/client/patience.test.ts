@@ -11,6 +11,7 @@ import type { OpenTransport, TransportContext, TransportEvents } from '../../lib
 import { TransportSelector } from '../../lib/client/transports/transport-selector.js';
 import { createNode } from '../../lib/index.js';
 import { CLOSE } from '../../lib/wire/errors.js';
+import { TIMEOUTS } from '../../lib/wire/timeouts.js';
 import { until } from './cluster.js';
 import { L1, message, ScriptedClient } from './script.js';
 
@@ -291,4 +292,56 @@ test('if a new connection belongs to another user, the client reads the channel 
   t.deepEqual(s.takeSent(s.accept({ user: 'bob' }), 'subscribe'), [
     { type: 'subscribe', channel: '@bob', after: 'now' },
   ]);
+});
+
+/** Lets time pass until the client gives up its newest connection, and returns how long that took. */
+function advanceToLoss(s: ScriptedClient): number {
+  const [connection, startedAt] = [s.newestConnection, s.now];
+  while (connection.closedWith === undefined && s.now < startedAt + 200_000) s.advance(50);
+  return s.now - startedAt;
+}
+
+const LEAVES_NODE_MS = TIMEOUTS.silenceMs + TIMEOUTS.suspectGraceMs;
+
+for (const frameMs of [9_000, 20_000, 55_000]) {
+  test(`a page of history whose frame takes ${frameMs} ms arrives, and the node hears of the client meanwhile`, (t) => {
+    const s = new ScriptedClient().start();
+    const answers: unknown[] = [];
+    s.core.query({ type: 'history', channel: 'room' }, (answer) => answers.push(answer), s.now);
+    const survives = (): boolean => {
+      const connection = s.accept();
+      for (let ms = 0; ms < frameMs && connection.closedWith === undefined; ms += 50) s.advance(50);
+      if (connection.closedWith !== undefined && connection === s.newestConnection) advanceToAttempt(s);
+      return connection.closedWith === undefined;
+    };
+    t.true(Array.from({ length: 3 }).some(survives));
+    const connection = s.newestConnection;
+    t.true(s.takeSent(connection, 'ping').length > frameMs / TIMEOUTS.clientPongMs);
+    const { ref } = s.takeSent(connection, 'history')[0]!;
+    s.receive(connection, { type: 'history', ref, messages: [], position: '1~', gap: false });
+    t.like(answers, [{ messages: [] }]);
+  });
+}
+
+test('a client stays patient while its link is slow, and afterwards leaves a silent node as soon as at first', (t) => {
+  const s = new ScriptedClient().start();
+  s.accept();
+  t.is(advanceToLoss(s), LEAVES_NODE_MS);
+  advanceToAttempt(s);
+  const connection = s.accept();
+  for (let frames = 0; frames < 10; frames++) {
+    s.advance(2 * LEAVES_NODE_MS);
+    s.receive(connection, { type: 'pong' });
+  }
+  t.is(connection.closedWith, undefined);
+  s.advanceWithHeartbeats(connection, TIMEOUTS.slowLinkMs + TIMEOUTS.heartbeatMs);
+  t.is(advanceToLoss(s), LEAVES_NODE_MS);
+});
+
+test('a query that a connected node never answers fails in the end', (t) => {
+  const s = new ScriptedClient().start();
+  const answers: unknown[] = [];
+  s.core.query({ type: 'history', channel: 'room' }, (answer) => answers.push(answer), s.now);
+  s.advanceWithHeartbeats(s.accept(), TIMEOUTS.queryMs + TIMEOUTS.slowAnswerMs);
+  t.like(answers, [{ error: { code: 'timeout' } }]);
 });

@@ -1,6 +1,7 @@
 /** The times of nodes, clients and apps fit together: whoever waits, waits longer than the other side may take. */
 import test from 'ava';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
+import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { MOVE_TIMES } from '../../lib/core/session/session-moves.js';
@@ -62,6 +63,12 @@ const RULES: readonly (readonly [rule: string, shorterMs: number, longerMs: numb
     'a client avoids a stalled node until it is declared failed on the slowest network',
     TIMINGS.wan.suspicionMinMs,
     givesUpNodeMs + T.avoidNodeMs,
+  ],
+  ['a client that waits for a large frame pings before its node gives it up', T.silenceMs, T.clientPongMs],
+  [
+    'a publish outlasts two stalled nodes in a row',
+    2 * T.suspectMs + (1 + CLIENT_LIMITS.pingsFactor) * T.suspectGraceMs,
+    T.publishDeadlineMs,
   ],
   ['the answer to a ping is checked before the next one is sent', T.clientPongMs, T.clientPingMs],
   ['a second transport is tried before the attempt is given up', T.headStartMs, T.openMs],

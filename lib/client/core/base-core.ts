@@ -91,7 +91,7 @@ export abstract class BaseCore {
   onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {
     const c = this.connections.get(conn);
     if (c === undefined || c.phase === 'opening') return;
-    c.heardAt = now;
+    c.onHeard(now);
     if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
     if (m.type === 'error' && this.#handleError(c, m, now)) return;
     if (m.type === 'connected') this.token.onAccepted();

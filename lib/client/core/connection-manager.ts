@@ -42,8 +42,8 @@ export class ConnectionManager {
   /** When to connect again, while there is no main connection. */
   #connectAt = NEVER;
   #plannedMove: PlannedMove | null = null;
-  /** How many attempts to open a socket have timed out since the network was last fast. */
-  #timeouts = 0;
+  /** The connection from which the next one learns how slow the network is. */
+  #previous: Connection | undefined;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
     this.#relay = options.relay ?? false;
@@ -69,7 +69,7 @@ export class ConnectionManager {
     const wasReady = c.phase === 'ready';
     c.onConnected(m, now);
     if (wasReady) return this.#onNodeChange(c, m);
-    this.#timeouts = c.timeouts;
+    this.#previous = c;
     this.#nodeSelector.setFallbacks(m.next);
     this.#nodeSelector.allow(c.url);
     this.#core.onReady(c, m.user);
@@ -107,7 +107,7 @@ export class ConnectionManager {
     const isDeadEnd = c.redirects >= CLIENT_LIMITS.redirectsMax || this.#nodeSelector.avoids(url, now);
     if (isDeadEnd && c === this.next) return this.#giveUp(c, 'redirected to a dead node', now);
     this.#core.disconnect(c, CLOSE.normal, 'redirected');
-    this.#timeouts = c.timeouts;
+    this.#previous = c;
     if (c === this.main && this.next !== null) return this.#promoteNext(now);
     // after too many redirects, or one to a dead node, ask the redirecting node to relay
     const target = isDeadEnd ? c.url : url;
@@ -138,7 +138,7 @@ export class ConnectionManager {
 
   onLost(c: Connection, code: number, reason: string, now: number): void {
     const { token } = this.#core;
-    this.#timeouts = c.timeouts;
+    this.#previous = c;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent)
       // over HTTP, the node that served the client may not be the one that it asked
@@ -269,7 +269,8 @@ export class ConnectionManager {
   }
 
   #open(url: string, relay: boolean, redirects: number, now: number): Connection {
-    return this.#core.open({ url, relay, redirects, timeouts: this.#timeouts }, now);
+    const { timeouts = 0, pingsMax } = this.#previous ?? {};
+    return this.#core.open({ url, relay, redirects, timeouts, pingsMax }, now);
   }
 
   /**

@@ -26,6 +26,8 @@ export interface ConnectionTarget {
   readonly relay: boolean;
   /** How many earlier attempts to open a socket have timed out since the network was last fast. Each allows more time. */
   readonly timeouts: number;
+  /** How many pings in a row the node may leave unanswered. Default 1. */
+  readonly pingsMax?: number | undefined;
   /** Number of consecutive redirects that led here. */
   readonly redirects?: number;
 }
@@ -37,6 +39,8 @@ export class Connection {
   readonly redirects: number;
   /** For the next attempt, so including this one. */
   timeouts: number;
+  /** The next connection takes this over too. */
+  pingsMax: number;
   phase: ConnectionPhase = 'opening';
   /** When the current phase began. */
   phaseAt: number;
@@ -61,6 +65,10 @@ export class Connection {
   /** Time for the answer to a ping. It is longer if opening the socket has shown that the network is slow. */
   #graceMs = 0;
   #pingedAt = 0;
+  /** Pings since the last message from the node. */
+  #pings = 0;
+  /** When more than one ping was last needed, or else when the connection began. */
+  #slowAt: number;
 
   constructor(id: number, target: ConnectionTarget, ports: ConnectionPorts, now: number) {
     this.id = id;
@@ -68,14 +76,16 @@ export class Connection {
     this.relay = target.relay;
     this.redirects = target.redirects ?? 0;
     this.timeouts = target.timeouts;
+    this.pingsMax = target.pingsMax ?? 1;
     this.#ports = ports;
+    this.#slowAt = now;
     this.phaseAt = now;
     this.heardAt = now;
   }
 
   /** Nothing has arrived since the last ping. */
   get isPingPending(): boolean {
-    return this.#pingedAt > this.heardAt;
+    return this.#pings > 0;
   }
 
   send(message: ClientMessage): void {
@@ -100,13 +110,25 @@ export class Connection {
     this.phase = 'ready';
   }
 
-  onTimeout(): void {
-    if (this.phase === 'opening') this.timeouts++;
+  onHeard(now: number): void {
+    if (this.#pings > 1) this.#slowAt = now;
+    if (now > this.#slowAt + TIMEOUTS.slowLinkMs) this.pingsMax = 1;
+    this.#pings = 0;
+    this.heardAt = now;
   }
 
   /**
-   * When to ping a silent connection, or to give it up if the handshake or the last ping is unanswered. Pings are due sooner while
-   * a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
+   * A WebSocket shows nothing of a frame until all of it has arrived, so a large one on a slow link looks like a stalled node.
+   * The next connection will be sent the same data, and therefore waits longer.
+   */
+  onTimeout(): void {
+    if (this.phase === 'opening') this.timeouts++;
+    if (this.isPingPending) this.pingsMax = Math.min(CLIENT_LIMITS.pingsMax, this.pingsMax * CLIENT_LIMITS.pingsFactor);
+  }
+
+  /**
+   * When to ping a silent connection, or to give it up if the handshake or too many pings are unanswered. Pings are due sooner
+   * while a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
    */
   dueAt(waitingSince: number): number {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
@@ -117,9 +139,13 @@ export class Connection {
     return Math.min(this.heardAt + TIMEOUTS.silenceMs, Math.max(waitingSince, this.heardAt) + TIMEOUTS.suspectMs);
   }
 
-  /** Returns false if the node still owes an answer, to the handshake or to the last ping. */
+  /**
+   * Returns false if the node still owes an answer, to the handshake or to too many pings. Further pings show the node that the
+   * client is alive, while the node's own ping waits behind a large frame.
+   */
   ping(now: number): boolean {
-    if (this.phase !== 'ready' || this.isPingPending) return false;
+    if (this.phase !== 'ready' || this.#pings >= this.pingsMax) return false;
+    this.#pings++;
     this.#pingedAt = now;
     this.send({ type: 'ping' });
     return true;

@@ -23,6 +23,9 @@ export const CLIENT_LIMITS = {
   stableMs: 5_000,
   /** After each attempt to open a socket that has timed out, the next one gets half as much time again, up to this. */
   openMsMax: 60_000,
+  /** After a connection was given up for silence, the next one may leave this many times as many pings unanswered, up to `pingsMax`. */
+  pingsFactor: 6,
+  pingsMax: 36,
   /** If the platform doubts a connection, and it does not answer a ping within this time, a new one is opened beside it. */
   doubtMs: 400,
   /** If a node relays because the home was unreachable, the client tries the home again after one to two times this long. */

@@ -21,7 +21,10 @@ export type QueryDone = (answer: QueryAnswer | { readonly error: ErrorBody }) =>
 interface PendingQuery {
   readonly query: Query;
   readonly done: QueryDone;
+  /** Until then it is sent again after an error. */
   readonly deadlineAt: number;
+  /** When it fails: at its deadline, or later if its answer may be on the way then. */
+  failsAt: number;
   /** The connection on which it was last sent; null while it has to be sent (again). */
   conn: ConnectionId | null;
   retryAt: number;
@@ -45,8 +48,9 @@ export class PendingQueries {
       });
     }
     const deadlineAt = now + TIMEOUTS.queryMs;
-    this.#queries.set(query.ref, { query, done, deadlineAt, conn, retryAt: NEVER });
-    if (conn !== null) this.#ports.send(conn, query);
+    const pending = { query, done, deadlineAt, failsAt: deadlineAt, conn, retryAt: NEVER };
+    this.#queries.set(query.ref, pending);
+    this.#sendOn(pending, conn);
   }
 
   onAnswer(answer: QueryAnswer): void {
@@ -71,33 +75,34 @@ export class PendingQueries {
   /** Sends unanswered queries on the connection used from now on, unless it has them: after a failed move it is the old one. */
   resend(conn: ConnectionId): void {
     for (const pending of this.#queries.values()) {
-      if (pending.conn !== conn) this.#sendAgain(pending, conn);
+      if (pending.conn !== conn) this.#sendOn(pending, conn);
     }
   }
 
   nextWakeAt(): number {
     let at = NEVER;
-    for (const pending of this.#queries.values()) at = Math.min(at, pending.deadlineAt, pending.retryAt);
+    for (const pending of this.#queries.values()) at = Math.min(at, pending.failsAt, pending.retryAt);
     return at;
   }
 
   tick(conn: ConnectionId | null, now: number): void {
     for (const [ref, pending] of this.#queries) {
-      if (now >= pending.deadlineAt) {
+      const isAwaited = conn !== null && pending.conn === conn;
+      if (isAwaited && now >= pending.deadlineAt) pending.failsAt = pending.deadlineAt + TIMEOUTS.slowAnswerMs;
+      if (now >= pending.failsAt) {
         this.#queries.delete(ref);
         pending.done({ error: new HalodError('timeout', 'no answer in time').toBody() });
       } else if (now >= pending.retryAt) {
-        // without a connection, `resend` sends it on the next one
-        if (conn === null) pending.retryAt = NEVER;
-        else this.#sendAgain(pending, conn);
+        this.#sendOn(pending, conn);
       }
     }
   }
 
-  #sendAgain(pending: PendingQuery, conn: ConnectionId): void {
+  /** Without a connection, `resend` sends it on the next one. */
+  #sendOn(pending: PendingQuery, conn: ConnectionId | null): void {
     pending.conn = conn;
     pending.retryAt = NEVER;
-    this.#ports.send(conn, pending.query);
+    if (conn !== null) this.#ports.send(conn, pending.query);
   }
 
   close(error: ErrorBody = new HalodError('timeout', 'the client is closed').toBody()): void {

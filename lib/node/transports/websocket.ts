@@ -64,6 +64,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   /** null unless the app is being asked about a message. */
   #waiting: WaitingMessages | null = null;
   #closed = false;
+  #bytesReadAtPing = 0;
 
   constructor(
     ws: ClientSocket,
@@ -253,6 +254,7 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
     // a paused connection cannot receive the answer to a ping, so it must not time out
     if (this.#ws.isPaused) this.alive = true;
     if (unreadInputBytes(this.#ws) > 0) this.context.backlog.update(this);
+    this.#bytesReadAtPing = this.socket?.bytesRead ?? 0;
     this.push(PING_FRAME);
   }
 
@@ -262,6 +264,8 @@ export class WebSocketConnection extends ClientConnection implements SessionSink
   }
 
   onPingTimeout(): void {
+    // on a slow link, the answer may wait behind a large frame that is still arriving
+    if (!this.#closed && (this.socket?.bytesRead ?? 0) > this.#bytesReadAtPing) return;
     this.context.stats.closedSilent++;
     this.#ws.terminate();
   }
