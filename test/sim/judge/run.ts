@@ -205,9 +205,26 @@ class JudgeRun {
         const alive = nodes.filter(({ state }) => state === 'alive').map(({ id }) => id);
         return iteration === cores[0]!.cluster().iteration && alive.sort().join() === ids;
       };
-      if (cores.length > 0 && cores.every(agrees)) outage.to = this.#time;
-      else this.#end(outage);
+      if (cores.length === 0 || !cores.every(agrees)) return this.#end(outage);
+      outage.to = this.#time;
+      if (outage.kind !== 'unsettled') this.#probeAfter(outage);
     });
+  }
+
+  /** Looks at what an outage has left, before later writes push it out of a short history: by reads, a repeated id and backups. */
+  #probeAfter({ to }: Outage): void {
+    const world = this.#world;
+    const { channels, endsAt } = this.#scenario;
+    const read = (): void => {
+      for (const channel of channels) this.#callers.perform({ kind: 'history', channel, user: '', node: 0 });
+    };
+    const repeat = (): void => {
+      for (const channel of channels) this.#callers.repeatLast(channel, to);
+    };
+    world.at(world.now + POLL_MS, read);
+    if (world.now + MEET_MS < endsAt) world.at(world.now + MEET_MS + POLL_MS, repeat);
+    world.at(world.now + MEET_MS + 2 * POLL_MS, read);
+    world.at(world.now + 2 * MEET_MS + POLL_MS, () => this.#inspectNodes());
   }
 
   #begin(kind: Outage['kind'], hosts: readonly number[]): Outage {

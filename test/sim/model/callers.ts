@@ -34,6 +34,8 @@ export const NO_CONNECTION: WriteAnswer = { code: 'no-connection', retry: true }
 /** The most that one read returns. */
 export const READ_LIMIT = 1_000;
 const UNKNOWN: WriteAnswer = { code: 'unknown', retry: false };
+/** No operation has such a high number. */
+const REPEATS_FROM = 9_000_000;
 const ATTEMPT_MS = 2_500;
 const RETRY_MS = 300;
 const GIVE_UP_MS = 20_000;
@@ -42,6 +44,7 @@ export class Callers {
   readonly history = new UserHistory();
   readonly #ports: CallerPorts;
   readonly #writes = new Map<number, Write>();
+  readonly #withOwnId: Write[] = [];
 
   constructor(ports: CallerPorts) {
     this.#ports = ports;
@@ -79,6 +82,17 @@ export class Callers {
     }
   }
 
+  /** An app runs a job again: it repeats the last id of a caller that was stored before the time `before`. */
+  repeatLast(channel: string, before: number): void {
+    const { writes } = this.history;
+    const last = this.#withOwnId.findLast(
+      (w) => w.channel === channel && w.kind === 'publish' && w.outcome === 'stored' && w.returnedAt < before,
+    );
+    if (last === undefined) return;
+    const { kind, user, bytes } = last;
+    this.perform({ kind, number: REPEATS_FROM + writes.length, channel, user, node: 0, bytes, id: last.id });
+  }
+
   addRead(read: Omit<Read, 'returnedAt'>): void {
     this.history.reads.push({ ...read, returnedAt: this.#ports.now() });
   }
@@ -101,6 +115,7 @@ export class Callers {
     const calledAt = this.#ports.now();
     const write = this.#begin({ ...fields, text: textOfNumber(number), target, calledAt });
     this.#writes.set(number, write);
+    if (write.id !== undefined) this.#withOwnId.push(write);
     if (node !== undefined) return this.#attempt(write, node, calledAt + GIVE_UP_MS);
     this.#ports.client(write.user, write.channel).write(write, (answer) => this.#end(write, answer));
   }
