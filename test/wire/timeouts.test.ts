@@ -2,7 +2,8 @@
 import test from 'ava';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
 import { CLIENT_LIMITS } from '../../lib/client/core/limits.js';
-import { TIMINGS } from '../../lib/core/membership/options.js';
+import { LOST_FACTOR, WAITING_REQUESTS_MS } from '../../lib/core/channel/lease.js';
+import { leaseMsOf, TIMINGS } from '../../lib/core/membership/options.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { MOVE_TIMES } from '../../lib/core/session/session-moves.js';
 import { TIMEOUTS as T } from '../../lib/wire/timeouts.js';
@@ -13,7 +14,9 @@ const givesUpNodeMs = T.silenceMs + T.suspectGraceMs;
 /** What the manual tells operators to allow after `--drain-timeout`. */
 const SUPERVISOR_MS = 10_000;
 
-const RULES: readonly (readonly [rule: string, shorterMs: number, longerMs: number])[] = [
+type Rule = readonly [rule: string, shorterMs: number, longerMs: number];
+
+const RULES: readonly Rule[] = [
   ['the slowest hook answers before the client sends the message again', T.appTurnMs + T.appAnswerMs, T.answerMs],
   ['an owner answers before the forwarding node gives up', T.commitMs, T.routeMs],
   ['a node answers a publish before the client sends it again', T.routeMs, T.answerMs],
@@ -96,5 +99,27 @@ const RULES: readonly (readonly [rule: string, shorterMs: number, longerMs: numb
   ['a node has sent its last webhooks before its supervisor kills it', T.lastWebhooksMs, SUPERVISOR_MS],
 ];
 
-for (const [rule, shorterMs, longerMs] of RULES)
-  test(rule, (t) => void t.true(shorterMs + SLACK_MS <= longerMs, `${shorterMs} ms against ${longerMs} ms`));
+function check([rule, shorterMs, longerMs]: Rule, slackMs = SLACK_MS): void {
+  test(rule, (t) => void t.true(shorterMs + slackMs <= longerMs, `${shorterMs} ms against ${longerMs} ms`));
+}
+
+for (const rule of RULES) check(rule);
+
+for (const [preset, timing] of Object.entries(TIMINGS)) {
+  const { probeIntervalMs, probeTimeoutMs, suspicionMinMs } = timing;
+  const leaseMs = leaseMsOf(timing);
+  const lostMs = leaseMs * LOST_FACTOR;
+  const failedMs = 1.5 * probeIntervalMs + suspicionMinMs;
+  // each node measures these two by itself, so only the rates of clocks may differ
+  check([`${preset}: a lease ends before its node can be declared failed`, leaseMs, suspicionMinMs], 0.1 * leaseMs);
+  check([`${preset}: a pause that the cluster tolerates loses no request`, suspicionMinMs, lostMs], 0.1 * leaseMs);
+  check([`${preset}: a lease outlasts the slowest round trip of a probe`, probeTimeoutMs, leaseMs]);
+  check([`${preset}: a node drops a waiting publish before a client sends it again`, lostMs, T.answerMs]);
+  check([`${preset}: a node drops a waiting request before a command gives up`, lostMs, REQUEST_TIMEOUT_MS]);
+  check([`${preset}: a stall ends the lease before it cuts connections`, lostMs + WAITING_REQUESTS_MS, T.stallMaxMs]);
+  check([
+    `${preset}: a publish outlasts the failure of its owner, and a whole lease after that`,
+    failedMs + leaseMs + T.commitMs,
+    T.publishDeadlineMs,
+  ]);
+}
