@@ -1,0 +1,32 @@
+/** Planted bugs, and other edits of the compiled code, still fit the product. */
+import test from 'ava';
+import { PLAIN_SWIM_EDITS } from '../../bench/membership/plain-swim-edits.js';
+import { FAMILY as delivery } from './delivery/family.js';
+import { editedModules } from './edited.js';
+import { FAMILY as growth } from './growth/family.js';
+import { FAMILY as judge } from './judge/family.js';
+import { FAMILY as membership } from './membership/family.js';
+import { FAMILY as ownership } from './ownership/family.js';
+import { FAMILY as presence } from './presence/family.js';
+import { LOW_LIMITS } from './small-slices.js';
+
+for (const { name, mutants } of [delivery, growth, judge, membership, ownership, presence]) {
+  test(`the mutants of ${name} fit the product`, async (t) => {
+    for (const mutant of mutants) await t.notThrowsAsync(editedModules(mutant.edit), mutant.name);
+  });
+}
+
+test('the edits for small slices fit the product', (t) => t.notThrowsAsync(editedModules(LOW_LIMITS)));
+
+test('the edits for plain SWIM fit the product', (t) => t.notThrowsAsync(editedModules(PLAIN_SWIM_EDITS)));
+
+test('an edit fits however its lines are broken', async (t) => {
+  const file = 'wire/retry';
+  const edited = async (find: string) =>
+    (await editedModules({ file, find, replace: 'ceilingMs(changed)' })).get(file)!;
+  const expected = await edited('ceilingMs(baseMs, capMs, tries)');
+  t.true(expected.includes('function ceilingMs(changed) {'));
+  t.is(await edited('ceilingMs(baseMs,capMs,tries)'), expected);
+  t.is(await edited('ceilingMs(\n  baseMs,\n  capMs,\n  tries,\n)'), expected);
+  await t.throwsAsync(edited('ceilingMs(baseMs, tries)'), { message: /0 times, not once/ });
+});
