@@ -38,6 +38,14 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [91, 143],
   },
   {
+    name: 'a node that has missed removed entries keeps the older ones',
+    edit: {
+      ...inChannel('gone', 'hasMissed = true;', ''),
+      alsoEdit: inChannel('store', '!slot.hasSeen(entry)', 'false'),
+    },
+    seeds: [284, 657],
+  },
+  {
     name: 'a clearing is not passed on once its entry is removed',
     edit: inChannel('gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
     seeds: [39, 53],
@@ -59,7 +67,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'a former holder keeps its slots',
-    edit: inChannel('former-slots', 'if (this.#isDue(slot))', 'if (false)'),
+    edit: inChannel('former-slots', 'if (!this.#isDue(slot))', 'if (true)'),
     seeds: [38],
   },
   {
