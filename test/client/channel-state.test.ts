@@ -8,7 +8,7 @@ import type { WireMessage } from '../../lib/wire/client.js';
 import { HalodError } from '../../lib/wire/errors.js';
 import type { History, HistoryOptions } from '../../lib/wire/queries.js';
 import { until } from './cluster.js';
-import { L1, message, ScriptedClient } from './script.js';
+import { L1, L2, message, ScriptedClient } from './script.js';
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -141,4 +141,13 @@ test('a deletion from the backlog leaves a newer value with the same id alone', 
   await settle();
   channel.deliver({ ...message('room', 'd', `${L1}.2`), delete: true, data: 'x', time: 5 });
   t.deepEqual([...room.state.keys()], ['next', 'later']);
+});
+
+test('after a gap, a value is taken even if its id is known, because the nodes may have forgotten the id', (t) => {
+  const reader = new ChannelReader('room', 'now');
+  const again = (n: number) => ({ ...message('room', 'used', `${L2}.${n}`), key: 'a' });
+  reader.accept(message('room', 'used', `${L1}.1`));
+  t.is(reader.check(again(1)), 'duplicate');
+  reader.onGap(`1~${L1}.5`, 'size');
+  t.is(reader.check(again(2)), 'new');
 });

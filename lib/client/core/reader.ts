@@ -26,9 +26,11 @@ interface PublisherProgress {
 
 /** Where and when a message with an id of its own was stored. */
 interface KnownId {
-  /** Null for a deletion, whose id no clearing frees. '' if any gap frees it: the log is unknown, or the message has a key. */
+  /** Null for a deletion, whose id no clearing frees. '' if the log is unknown. */
   readonly log: string | null;
   readonly time?: number;
+  /** `#gapCount` at that time. */
+  readonly gapCount: number;
 }
 
 export class ChannelReader {
@@ -71,7 +73,7 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '' });
+    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '', gapCount: 0 });
   }
 
   /** Sets the start, and forgets any earlier progress. */
@@ -149,7 +151,7 @@ export class ChannelReader {
       remember(
         this.#ids,
         identityOf(m.user, m.id),
-        { log: m.delete ? null : m.key ? '' : log, time: m.time },
+        { log: m.delete ? null : log, time: m.time, gapCount: this.#gapCount },
         CLIENT_LIMITS.idsPerChannel,
       );
     return position;
@@ -214,6 +216,8 @@ export class ChannelReader {
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
     if (known !== undefined) {
+      // after a gap the nodes may have forgotten the id, and the state must follow theirs
+      if (m.key && known.gapCount !== this.#gapCount) return false;
       // an owner puts an id into its log again only if the id is free, as it may be some time after its message was removed
       const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       return isNear && (m.seq !== undefined || known.log !== log);
