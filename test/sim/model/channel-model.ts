@@ -13,6 +13,8 @@ const SKEW_MS = 150;
 const FOLLOW_MS = 8_000;
 /** Users whom a fault has kept away are back within this time. */
 const RETURN_MS = 45_000;
+/** docs/state.md: the keys of such users come back for up to an hour. */
+const HIDDEN_MS = 3_600_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;
 /** docs/state.md: a key takes about 500 bytes more, and its channel 600. */
@@ -189,6 +191,7 @@ export class ChannelModel {
   #isHeld(set: Write, from: number, to: number): boolean {
     const stays = ({ user, subscribedAt, endedAt }: ReaderRecord): boolean =>
       user === set.user && subscribedAt <= set.calledAt && endedAt > to;
+    if (this.#timeline.hasOutageOf(HIDDEN_MS, set.calledAt, to)) return false;
     return this.readings.some(stays) && this.#timeline.isCalm(Math.max(set.calledAt, from - FOLLOW_MS), to);
   }
 

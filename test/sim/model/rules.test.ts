@@ -107,10 +107,10 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     bound().set(2, 'y').write(3, 'remove', 'r', { key: 'key', outcome: 'unknown' }).away(3, 3, 'a').read(20, 'state'),
   ],
   [
-    'a refused value appears, unless its caller had also sent it to the other side of a split',
+    'a refused value appears, unless it may also have been sent to the other side of a split',
     'refused-is-not-stored',
     story().set(1, 'x').set(2, 'y', { outcome: 'exists' }).read(9, 'history', 'x', 'y'),
-    story().set(1, 'x').set(2, 'y', { outcome: 'exists', wasRepeated: true }).away(1, 3, 'ab').read(9, 'state', 'y'),
+    story().set(1, 'x').set(2, 'y', { outcome: 'exists' }).away(1, 3, 'ab').read(9, 'state', 'y'),
   ],
   [
     'a message is listed after its retry was told that it is deleted',

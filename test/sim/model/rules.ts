@@ -70,11 +70,9 @@ class Judge {
   constructor({ writes: recorded, reads, readings, outages, memory }: UserHistory, settings: Settings) {
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
-    // a refusal says nothing of what the other side of a split has done with an earlier attempt
+    // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
     const writes = recorded.map((write) =>
-      write.wasRepeated && write.outcome !== 'stored' && this.#isDivided(write)
-        ? { ...write, outcome: 'unknown' }
-        : write,
+      write.outcome !== 'stored' && this.#isDivided(write) ? { ...write, outcome: 'unknown' } : write,
     );
     this.#writes = new Map(writes.map((write) => [write.text, write]));
     const mayEvict = writes.reduce((sum, { bytes }) => sum + bytes + 1_000, 0) > settings.memoryBytes / 2;
@@ -271,6 +269,8 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
+      // both sides of a split have stored its id, and a reader gets each id once
+      if ([...screen.keys()].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
       // the library drops an edit that arrives after a newer one
       if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
       const later = [...received.keys()].find(

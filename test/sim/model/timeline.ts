@@ -46,6 +46,10 @@ export class Timeline {
     return current.every(isKnown) && nodes - current.length >= acks && !this.isDivided(from, to);
   }
 
+  hasOutageOf(lengthMs: number, from: number, to: number): boolean {
+    return this.#outages.some((outage) => overlaps(outage, from, to) && outage.to - outage.from >= lengthMs);
+  }
+
   /** The end of the first calm period of this length that begins at `from` or later. */
   afterCalm(from: number, lengthMs: number): number {
     const starts = [from, ...this.#outages.map(({ to }) => to + this.#settings.meetMs + 1).filter((at) => at > from)];
