@@ -23,6 +23,7 @@ const INTERNAL: Readonly<Record<string, readonly string[]>> = {
     'onMembers',
     'onState',
     'onSubscribed',
+    'changedKey',
     'reader',
     'waitForRoom',
   ],
