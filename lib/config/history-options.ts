@@ -41,7 +41,7 @@ export const HISTORY_OPTIONS = [
     kind: { type: 'channels' },
     default: {},
     group: 'delivery',
-    help: 'other history limits for channels whose names match a pattern, such as {"typing:*":{"history":0}}',
+    help: 'other history limits, or a keyAge, for channels whose names match a pattern, such as {"typing:*":{"history":0}}',
   }),
   option('historyMemory', {
     name: 'history-memory',

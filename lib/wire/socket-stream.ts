@@ -1,5 +1,5 @@
 /**
- * The protocol of a socket that survives a break of the client's connection; docs/sockets.md describes it. Both ends number
+ * The protocol of a socket that survives a break of the client's connection; docs/design/sockets.md describes it. Both ends number
  * the bytes that they send, keep them until the other end has acknowledged them, and drop those that arrive twice.
  */
 

@@ -60,7 +60,7 @@ export const service: TortureScenario = {
   },
 };
 
-/** The same on a real Kubernetes. docs/benchmarks.md says how to install the chart there. */
+/** The same on a real Kubernetes. docs/design/measuring.md says how to install the chart there. */
 export const kubernetes: TortureScenario = {
   title: `${TITLE}, on Kubernetes`,
   testbed: { nodes: 0, network: 'loopback' },
