@@ -219,6 +219,7 @@ export class Parts {
       sign: (bytes) => ports.sign(bytes),
       verify: (key, bytes, signature) => ports.verify(key, bytes, signature),
       nodeIdOf: (key) => ports.nodeIdOf(key),
+      isCutOff: (now) => !this.channels.lease.isValid(now),
       random: ports.random,
       onViewChange: () => this.#core.viewChanged(),
       onSuperseded: (generation) => ports.onSuperseded(generation),

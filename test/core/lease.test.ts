@@ -32,6 +32,16 @@ test('an owner that is cut off stops reading before the others replace it', (t) 
   t.is(codeOf(cluster.set('key', 'late', {}, owner)), 'copies');
 });
 
+test('a node that is cut off does not come to take itself for the whole cluster, but serves again with a new peer', (t) => {
+  const { cluster, owner } = withOwner();
+  cluster.isolate(owner);
+  cluster.run(17 * 60_000);
+  t.is(codeOf(cluster.set('key', 'alone', {}, owner)), 'copies');
+  cluster.start({ seeds: [owner.index], channels: cluster.channels, slots: 16 });
+  cluster.run(30_000);
+  t.is(codeOf(cluster.set('key', 'with a peer', {}, owner)), 'ok');
+});
+
 test('an owner that wakes refuses what has waited, and answers reads only with what was written meanwhile', (t) => {
   const { cluster, owner, other } = withOwner();
   cluster.isolate(owner);

@@ -235,7 +235,7 @@ export class Membership {
     if (now >= this.#suspicions.dueAt) this.#suspicions.tick(now);
     if (now >= this.#antiEntropy.dueAt) this.#antiEntropy.tick(now);
     if (now >= this.#reconnector.dueAt) this.#reconnector.tick(now);
-    if (now >= this.#reaper.dueAt) this.#reaper.tick(now);
+    if (now >= this.#reaper.dueAt) this.#reaper.tick(now, this.#ports.isCutOff?.(now) ?? false);
     if (now >= this.#unmet.dueAt) this.#unmet.tick(now);
     if (now >= this.#gossip.dueAt) this.#gossip.flush(now);
     this.#endInput();

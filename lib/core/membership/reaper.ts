@@ -37,7 +37,8 @@ export class Reaper {
     this.dueAt = now + CHECK_INTERVAL_MS;
   }
 
-  tick(now: number): void {
+  /** A node that `isCutOff` keeps failed members. Otherwise it would come to take itself for the whole cluster. */
+  tick(now: number, isCutOff: boolean): void {
     this.dueAt = now + CHECK_INTERVAL_MS;
     for (const [id, tombstone] of this.#view.tombstones) {
       if (now - tombstone.forgottenAt < this.#timing.tombstoneMs) break;
@@ -55,7 +56,7 @@ export class Reaper {
       const afterMs = isForgottenSoon ? this.#timing.forgetLeftAfterMs : this.#timing.forgetAfterMs;
       // One check early, so that a rounding error does not delay it.
       this.#nextExpiryAt = Math.min(this.#nextExpiryAt, entry.stateSince + afterMs - CHECK_INTERVAL_MS);
-      if (now - entry.stateSince < afterMs) continue;
+      if (now - entry.stateSince < afterMs || (isCutOff && !isForgottenSoon)) continue;
       turn ??= this.#view.entries.filter((e) => e.live).indexOf(this.#self);
       if (now - entry.stateSince < afterMs + turn * ANNOUNCE_TURN_MS) continue;
       this.forget(entry, entry.failed ?? entry.record, now);

@@ -57,6 +57,8 @@ export interface MembershipPorts {
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
   /** The node id that belongs to a public key. */
   nodeIdOf(key: Uint8Array): NodeId;
+  /** Too few peers answer this node, and the others may still be running. */
+  isCutOff?(now: number): boolean;
   readonly random: Random;
   /** The view changed. Called at most once per input. */
   onViewChange(): void;
