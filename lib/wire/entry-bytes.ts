@@ -1,3 +1,15 @@
+/**
+ * One message as bytes: the same when it is forwarded, copied, streamed to the nodes of its readers, kept in memory and on disk.
+ * The node that receives a publish writes the body, and leaves the place empty. The owner of the channel fills that in.
+ *
+ *   place   head u32   stamp u56   s u32   back varint   slot u16   log 8
+ *   body    channel   [user]   [publisher  seq varint]   [id]   [kind u8   (tag u8  value)*]   data
+ *
+ * The lowest 12 bits of `head` are flags, the others the total length. Numbers are little-endian. `stamp` is the time, `s` the
+ * entry's number in the log, and `back` is `s` minus the number of the channel's previous entry, or 0 if none. A name or value is
+ * one byte of length and its UTF-8. The top bit of the kind and of a tag says that a tagged field follows (tagged-fields.ts).
+ * `data` takes the rest. This file writes entries, and entry-reader.ts reads them.
+ */
 import { type Entry, messageIdOf, type NewMessage } from './entry.js';
 import {
   DATA_IS_ASCII,
