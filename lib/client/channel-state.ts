@@ -4,12 +4,18 @@
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
-import { entryOfPosition } from '../wire/position.js';
+import { entryOfPosition, isLostName, parsePosition, readUpTo } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
 import { notUpgraded } from './core/publish-sender.js';
 import { isRemoval } from './core/reader.js';
 import type { ClientCalls, Subscription } from './subscription.js';
+
+/**
+ * The waits before a state that `isBehind` is loaded again. Within their sum the nodes have found what the reader has,
+ * or have given it a gap.
+ */
+export const RELOAD_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 
 export class ChannelState {
   /** The values have been loaded, and followed since. */
@@ -27,6 +33,9 @@ export class ChannelState {
   /** What has arrived since the first page was requested. */
   #meanwhile: WireMessage[] = [];
   #isOutdated = true;
+  /** How many loads in a row were behind the reader. */
+  #loadsBehind = 0;
+  #reload: ReturnType<typeof setTimeout> | undefined;
 
   /** It changes `values` in place, so that a change costs the same however many keys there are. */
   constructor(channel: string, calls: ClientCalls, values: Map<string, unknown>) {
@@ -74,9 +83,12 @@ export class ChannelState {
 
   async #readPages(): Promise<void> {
     const pages: (readonly WireMessage[])[] = [];
+    const read = this.#calls.core.readers.get(this.#channel)?.position;
+    let head = '';
     for (let after: string | undefined = 'state'; after; ) {
-      const { messages, more }: History = await this.#calls.client.history(this.#channel, { after });
+      const { messages, more, position }: History = await this.#calls.client.history(this.#channel, { after });
       pages.push(messages);
+      head = position;
       after = more && `state-${messages[messages.length - 1]!.version}`;
     }
     for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
@@ -84,6 +96,12 @@ export class ChannelState {
     this.isLoaded = true;
     this.#announce();
     this.#calls.onActive();
+    this.#loadsBehind = isBehind(head, read) ? this.#loadsBehind + 1 : 0;
+    clearTimeout(this.#reload);
+    const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
+    if (waitMs === undefined) return;
+    this.#reload = setTimeout(() => this.#isWanted && this.load(), waitMs);
+    this.#reload.unref?.();
   }
 
   async #onFailure(error: HalodError): Promise<void> {
@@ -120,6 +138,15 @@ export class ChannelState {
   #announce(changedKey?: string): void {
     for (const subscription of this.#subscriptions) subscription.onState(changedKey);
   }
+}
+
+/**
+ * Whether the state comes from a node that lacks the last entry which the reader has, as just after a restore. Values before that
+ * entry will not arrive as messages.
+ */
+export function isBehind(head: string, read = '1~'): boolean {
+  const last = [...parsePosition(read)].at(-1);
+  return last !== undefined && !isLostName(last[0]) && readUpTo(parsePosition(head), last[0]) < last[1];
 }
 
 /** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */

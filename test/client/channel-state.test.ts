@@ -38,7 +38,7 @@ async function subscribe() {
   const room = channel.subscribe('now', false, true);
   channel.onSubscribed({ channel: 'room', position: '1~', recovered: true });
   await until('the first request', () => requests.length > 0);
-  return { channel, room, requests };
+  return { channel, reader, room, requests };
 }
 
 const STEP = fc.record({
@@ -150,4 +150,18 @@ test('after a gap, a value is taken even if its id is known, because the nodes m
   t.is(reader.check(again(1)), 'duplicate');
   reader.onGap(`1~${L1}.5`, 'size');
   t.is(reader.check(again(2)), 'new');
+});
+
+test('a state from a node that lacks what the reader has is loaded again', async (t) => {
+  const { channel, reader, room, requests } = await subscribe();
+  const position = `1~${L1}.2`;
+  reader.onPosition(position);
+  channel.onGap({ channel: 'room', reason: 'size', position }, '1~');
+  for (let i = 0; i < 2; i++) {
+    requests.shift()!.answer({ messages: [], position: '1~' });
+    await until('another request', () => requests.length > 0);
+  }
+  requests.shift()!.answer({ messages: [numbered(1, { key: 'early', data: 1 })], position });
+  await settle();
+  t.deepEqual([...room.state], [['early', 1]]);
 });

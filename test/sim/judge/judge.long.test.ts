@@ -4,7 +4,7 @@ import { runJudge } from './run.js';
 import { makeJudgeScenario } from './scenario.js';
 
 /** A release also needs fresh ones: `npm run sim -- judge --seeds 5000 --from fresh`. */
-const SEEDS = 100;
+const SEEDS = 125;
 const SEEDS_PER_TEST = 25;
 
 for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {

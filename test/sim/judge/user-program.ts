@@ -1,4 +1,5 @@
 /** A user with the real client core. It keeps the state of each channel that it reads, as docs/protocol.md tells a client to. */
+import { isBehind, RELOAD_WAITS_MS } from '../../../lib/client/channel-state.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
 import { isRemoval } from '../../../lib/client/core/reader.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
@@ -77,7 +78,7 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
   }
 
   read(kind: ReadKind, channel: string, done: (texts: string[]) => void): void {
-    this.#query(kind, channel, (messages) => messages && done(messages.flatMap(({ data }) => textsIn(data))));
+    this.#query(kind, channel, (page) => page && done(page.messages.flatMap(({ data }) => textsIn(data))));
   }
 
   join(reading: ReaderRecord, after: string): void {
@@ -112,14 +113,13 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
   }
 
   /** The states here fit into one page. One that ends early, before a value that is not committed, counts as no answer. */
-  #query(kind: ReadKind, channel: string, done: (messages: readonly WireMessage[] | undefined) => void): void {
+  #query(kind: ReadKind, channel: string, done: (page: ServerMessageOf<'history'> | undefined) => void): void {
     const request = { type: 'history', channel, limit: READ_LIMIT, ...(kind === 'state' && { after: kind }) } as const;
     this.#soon((now) =>
       this.core.query(
         request,
         (answer) => {
-          const { messages, more } = answer as ServerMessageOf<'history'>;
-          done(more ? undefined : messages);
+          done('error' in answer || 'more' in answer ? undefined : (answer as ServerMessageOf<'history'>));
         },
         now,
       ),
@@ -143,17 +143,20 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     for (const values of [room.values, room.loading]) if (values !== null) apply(values, message);
   }
 
-  #reload(room: Room): void {
+  #reload(room: Room, loadsBehind = 0): void {
     room.isOutdated = room.loading !== null;
     if (room.isOutdated || this.#rooms.get(room.reading.channel) !== room) return;
     const loaded: Values = new Map();
     room.loading = loaded;
-    this.#query('state', room.reading.channel, (messages) => {
+    const read = this.core.readers.get(room.reading.channel)?.position;
+    this.#query('state', room.reading.channel, (page) => {
       room.loading = null;
-      if (messages === undefined) return this.#soon(() => this.#reload(room), RELOAD_MS);
-      for (const message of messages) apply(loaded, message);
+      if (page === undefined) return this.#soon(() => this.#reload(room), RELOAD_MS);
+      for (const message of page.messages) apply(loaded, message);
       room.values = loaded;
+      const waitMs = isBehind(page.position, read) ? RELOAD_WAITS_MS[loadsBehind] : undefined;
       if (room.isOutdated) this.#reload(room);
+      else if (waitMs !== undefined) this.#soon(() => this.#reload(room, loadsBehind + 1), waitMs);
     });
   }
 }
