@@ -10,7 +10,10 @@ import type { ChannelStore } from './store.js';
 export const KEY_EXISTS = refusal('exists');
 const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
-const NEEDS_USER = refusal('bad-request', "`while: 'connected'` needs a user; an app names one with `as`");
+const NEEDS_USER = refusal(
+  'bad-request',
+  "`while: 'connected'` needs a user: a client must log in, and an app names one with `as`",
+);
 const NOT_OWN = refusal('forbidden', 'only its sender may edit a message; an app names the sender with `as`');
 const NO_MESSAGE = refusal('not-found', 'the history of the channel has no message with the id in `replaces`');
 const WAS_DELETED = refusal('deleted', 'the message to edit was deleted');
