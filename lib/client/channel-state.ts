@@ -4,7 +4,7 @@
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
-import { entryOfPosition, isLostName, parsePosition, readUpTo } from '../wire/position.js';
+import { entryOfPosition, isLostName, parsePosition } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
 import { notUpgraded } from './core/publish-sender.js';
@@ -146,7 +146,7 @@ export class ChannelState {
  */
 export function isBehind(head: string, read = '1~'): boolean {
   const last = [...parsePosition(read)].at(-1);
-  return last !== undefined && !isLostName(last[0]) && readUpTo(parsePosition(head), last[0]) < last[1];
+  return last !== undefined && !isLostName(last[0]) && (parsePosition(head).get(last[0]) ?? 0) < last[1];
 }
 
 /** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */

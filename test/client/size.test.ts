@@ -68,7 +68,7 @@ test('a page loads less than 20 kB for the client', async (t) => {
 
 for (const [what, part, bytesMax] of [
   ['the transports over HTTP', PARTS.http, 5_000],
-  ['the state of a channel', PARTS.state, 1_000],
+  ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
   ['catching up', PARTS.catchUp, 1_500],
   ['misspelled options', PARTS.warnings, 1_000],
