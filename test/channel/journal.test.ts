@@ -6,6 +6,7 @@ import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { Slices } from '../../lib/core/slices.js';
 import { buildTable } from '../../lib/core/table/table.js';
 import { newEntry } from '../../lib/wire/entry-bytes.js';
+import { lengthAt } from '../../lib/wire/entry-head.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { SeededRandom } from '../sim/world-random.js';
 
@@ -16,12 +17,12 @@ const TABLE = buildTable({ slots: 16, copies: 1, loadTolerance: 0 }, [
 const OPTIONS = { ...CHANNELS_DEFAULTS, copies: 1, acks: 1, journalBytesMin: 1024 * 1024 };
 
 /** A single node, and the records in its journal. */
-function startNode() {
+function startNode(messages = OPTIONS.history.messages) {
   // during a rewrite, `former` has the records of the old journal, which is deleted when the new one is complete
   let [former, current]: Uint8Array[][] = [[], []];
   let rewrites = 0;
   const slices = new Slices(() => undefined);
-  const channels = new Channels(OPTIONS, SELF, {
+  const channels = new Channels({ ...OPTIONS, history: { ...OPTIONS.history, messages } }, SELF, {
     send: () => undefined,
     slices,
     random: new SeededRandom(1),
@@ -72,4 +73,47 @@ test('messages that arrived while the journal was rewritten are restored, and no
   t.true(rewrites() > 0);
   const { messages, damaged } = startNode().channels.restore(records(), 20_000);
   t.deepEqual({ messages, damaged }, { messages: acknowledged, damaged: 0 });
+});
+
+/** A channel with a key and a later message, as a node holds it that keeps this many messages. */
+function copyWithKey(messages: number): Buffer {
+  const writer = startNode().channels;
+  writer.setTable(TABLE, [SELF], 0);
+  writer.tick(0);
+  for (const fields of [{ explicitId: 'a', key: 'topic' }, { explicitId: 'b' }]) {
+    const entry = newEntry({ user: '', publisher: '', seq: 0, channel: 'room', data: '1', ...fields });
+    writer.append({ entry, firstTriedAt: 0, done: () => undefined }, 0);
+  }
+  const { channels } = startNode(messages);
+  channels.restore([...writer.backup()], 2_000);
+  return Buffer.concat([...channels.backup()]);
+}
+
+/** The keys that a node restores from its journal. It has got one push before its rewrite came to the slot, and one after. */
+function keysAfterRewrite(held: Buffer[], before: Buffer, after: Buffer = Buffer.alloc(0)): number {
+  const { channels, slices, records, rewrites } = startNode();
+  const peer = 'n2' as NodeId;
+  channels.restore(held, 0);
+  channels.setTable(TABLE, [SELF], 0);
+  channels.onPeerUp(peer, 1 as Generation, 0);
+  channels.onMessage(peer, { type: 'push', batch: 1, bytes: before }, true, 0);
+  for (let now = 0; now < 1_000 && rewrites() === 0; now += 10) {
+    channels.tick(now);
+    slices.run(now);
+  }
+  channels.onMessage(peer, { type: 'push', batch: 2, bytes: after }, true, 1_000);
+  channels.flush(1_000);
+  const restarted = startNode().channels;
+  restarted.restore(records(), 2_000);
+  return rewrites() === 1 ? restarted.store.keys.count : Number.NaN;
+}
+
+test('a value survives a rewrite during which a peer with a shorter history sends its slot', (t) => {
+  t.is(keysAfterRewrite([copyWithKey(2)], copyWithKey(1)), 1);
+});
+
+test('a value survives a rewrite that ends before the logs of its slot have arrived', (t) => {
+  const copy = copyWithKey(1);
+  const valueEnd = lengthAt(copy, 0);
+  t.is(keysAfterRewrite([copy.subarray(0, valueEnd)], Buffer.alloc(0), copy.subarray(valueEnd)), 1);
 });

@@ -122,15 +122,19 @@ export class Receiver {
     this.#recordSender(peer, log, run?.upto ?? s, now);
   }
 
-  /** Returns false if the value is refused. */
+  /** Returns false if the value must stay out of the journal. */
   #receiveKept(peer: Peer | null, bytes: Buffer, at: number, now: number): boolean {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
     // in the journal, new entries of a log may come before the rewritten values of their slot
-    if (peer !== null && this.#store.hasForgotten(entry)) return false;
-    this.#store.addKept(entry, now);
-    return true;
+    if (peer === null || !this.#store.hasHad(entry)) {
+      this.#store.addKept(entry, now);
+      return true;
+    }
+    // in a journal that is being rewritten, the rest of this push may skip the entry that has the value here
+    const newest = this.#store.keys.of(entry.channel)?.newestOf(entry.tagged!.key!);
+    return newest?.version === entry.version && newest.length > 0;
   }
 
   #logOf(entry: EntryReader): SlotLog | null {

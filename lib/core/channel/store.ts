@@ -253,8 +253,8 @@ export class ChannelStore {
       this.#ports.onGap(channel, now);
   }
 
-  /** Whether this node has had a value that a peer keeps, and has forgotten it since, because its key was removed. */
-  hasForgotten(value: EntryReader): boolean {
+  /** Whether this node has had a value that a peer keeps, and keeps none for its key: it is still in its channel, or is gone. */
+  hasHad(value: EntryReader): boolean {
     if (value.isNull || value.isDeletion) return false;
     const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
     return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
