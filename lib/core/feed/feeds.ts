@@ -246,6 +246,8 @@ export class Feeds {
     this.#calledAt = now;
     // after `idTtlMs`, a new message may have the id of one that retention has removed
     if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs / 2) {
+      // this node was suspended, so the latest ids are too old as well
+      if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs) this.#delivered.forgetEarlier();
       this.#idsForgottenAt = now;
       this.#delivered.forgetEarlier();
     }

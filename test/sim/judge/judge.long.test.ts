@@ -21,6 +21,11 @@ for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
   });
 }
 
+test.serial('seeds that have found rare faults break no rule', (t) => {
+  for (const seed of [321, 1_832, 3_605])
+    t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
+});
+
 test.serial('the same seed gives the same run', (t) => {
   const [first, second] = [1, 2].map(() => runJudge(makeJudgeScenario(7, 'swarm')));
   t.is(first!.hash, second!.hash);
