@@ -95,11 +95,11 @@ test('a node does not take the question whether it runs 0.1.0 for a node of that
 test('releases without a common protocol are both named, within the length of a close reason', (t) => {
   const settings = { cluster: 'c', slots: 64, copies: 3, acks: 2, table: 1, retention: '' };
   const own = { ...settings, wire: 1, oldestWire: 1, release: '1.0.0-rc.2' };
-  const refusal = compareSettings(own, { ...settings, wire: 3, oldestWire: 2, release: '3.0.0' })!;
+  const refusal = compareSettings(own, { ...settings, wire: 4, oldestWire: 3, release: '3.0.0' })!;
   t.true(isOtherRelease(refusal));
   t.is(
     refusalReason(refusal),
-    'differs: the other node runs 1.0.0-rc.2 (protocol 1), this one 3.0.0 (protocol 3); upgrade one release at a time',
+    'differs: the other node runs 1.0.0-rc.2 (protocol 1), this one 3.0.0 (protocol 4); upgrade one release at a time',
   );
 });
 
