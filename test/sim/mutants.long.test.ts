@@ -22,6 +22,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   judge: [
     'a lease never lapses',
     'requests that waited through a stall are applied',
+    'the ids of a channel stay taken after it was cleared',
     'a clearing is not passed on once its entry is removed',
     'a census also removes entries that its sender has never had',
     'a backup includes slots that the node has handed over',

@@ -52,18 +52,6 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     quick: true,
   },
   {
-    name: 'the ids of a channel stay taken after it was cleared',
-    edit: {
-      file: 'core/channel/entries',
-      find: '(entry.stamp > clearedStamp || entry.isDeletion)',
-      replace: 'true',
-      alsoEdit: { file: 'core/channel/deduplicator', find: 'return clearedStamp === 0 ?', replace: 'return true ?' },
-    },
-    profiles: ['arrivals'],
-    seedsMax: 1,
-    quick: true,
-  },
-  {
     name: 'a restarted node mistakes an answer to its previous process for the answer to a new publish',
     edit: {
       file: 'core/routing/publish-router',
@@ -126,9 +114,9 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
       find: 'mayBeKnown = entry.seq <= producer.seq;',
       replace: 'mayBeKnown = false;',
     },
-    scenarios: ['owner-paused'],
-    profiles: ['noisy'],
-    seedsMax: 5,
+    scenarios: ['two-logs', 'two-three'],
+    profiles: [],
+    seedsMax: 0,
     quick: true,
   },
   {
@@ -222,7 +210,7 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
       find: '(isDuplicate || isVoid)',
       replace: '(isDuplicate || this.#store.entries.at(address).isErased)',
     },
-    scenarios: ['deleted'],
+    scenarios: ['away-deleted'],
     profiles: [],
     seedsMax: 0,
     quick: true,

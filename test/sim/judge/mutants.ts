@@ -21,6 +21,14 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [4, 41],
   },
   {
+    name: 'the ids of a channel stay taken after it was cleared',
+    edit: {
+      ...inChannel('entries', '(entry.stamp > clearedStamp || entry.isDeletion)', 'true'),
+      alsoEdit: inChannel('deduplicator', 'return clearedStamp === 0 ?', 'return true ?'),
+    },
+    seeds: [6],
+  },
+  {
     name: 'an owner without a lease still answers reads',
     edit: {
       ...inChannel('channels', '!this.lease.isHeld || this.#owner.isPaused', 'false'),

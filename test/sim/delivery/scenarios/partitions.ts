@@ -190,6 +190,20 @@ export const PARTITIONS: readonly ScriptedScenario[] = [
     },
   },
   {
+    name: 'a reader is away while the history is deleted: it gets no gap',
+    scenario: setup('away-deleted', {
+      faults: [
+        { at: AT, kind: 'command', host: client(4), command: 'away 3000' },
+        { at: AT + 1_500, kind: 'command', host: OWNER, command: `delete ${ROOM}` },
+      ],
+      faultsEndAt: 9_000,
+    }),
+    check: (_, history) => {
+      const gaps = gapsOf(history, READERS[1]!, 5, ROOM);
+      return gaps === 0 ? undefined : `${gaps} gaps were reported`;
+    },
+  },
+  {
     name: 'retention removes messages on both sides of a partition, and then they merge',
     scenario: setup('both-trim', {
       messages: 25,
