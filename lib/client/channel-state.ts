@@ -101,7 +101,8 @@ export class ChannelState {
     const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
     if (waitMs === undefined) return;
     this.#reload = setTimeout(() => this.#isWanted && this.load(), waitMs);
-    this.#reload.unref?.();
+    // in Node, the timer must not keep the process alive
+    (this.#reload as { unref?(): void }).unref?.();
   }
 
   async #onFailure(error: HalodError): Promise<void> {
@@ -145,7 +146,7 @@ export class ChannelState {
  * entry will not arrive as messages.
  */
 export function isBehind(head: string, read = '1~'): boolean {
-  const last = [...parsePosition(read)].at(-1);
+  const last = [...parsePosition(read)].pop();
   return last !== undefined && !isLostName(last[0]) && (parsePosition(head).get(last[0]) ?? 0) < last[1];
 }
 
