@@ -46,7 +46,7 @@ export function* copyStore(store: ChannelStore, includes = (_: SlotState): boole
   try {
     for (const slot of store.slots) {
       // a slot that is being filled gets its values before its logs, and will not get them again
-      const hasOnlyValues = store.keys.keepsIn(slot.number) && includes(slot) && slot.logsToSend(copy).length === 0;
+      const hasOnlyValues = includes(slot) && slot.logsToSend(copy).length === 0;
       for (const { bytes } of hasOnlyValues ? store.keys.keptIn(slot.number) : []) {
         pieces.addBytes(bytes, 0, bytes.length);
         if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
