@@ -288,9 +288,13 @@ export class Deduplicator {
 
   tick(now: number): void {
     if (now - this.#idsForgottenAt < this.#idTtlMs) return;
+    // if this node was suspended, the latest ids are too old as well
+    const periods = this.#idsForgottenAt > 0 && now - this.#idsForgottenAt >= 2 * this.#idTtlMs ? 2 : 1;
     this.#idsForgottenAt = now;
-    this.#ids.forgetEarlier();
-    this.#removedIds.forgetEarlier();
+    for (let i = 0; i < periods; i++) {
+      this.#ids.forgetEarlier();
+      this.#removedIds.forgetEarlier();
+    }
   }
 }
 

@@ -22,7 +22,7 @@ for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
 }
 
 test.serial('seeds that have found rare faults break no rule', (t) => {
-  for (const seed of [321, 1_832, 3_605])
+  for (const seed of [321, 1_832, 3_605, 900_832, 1_000_165])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
 });
 

@@ -26,7 +26,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
       ...inChannel('entries', '(entry.stamp > clearedStamp || entry.isDeletion)', 'true'),
       alsoEdit: inChannel('deduplicator', 'return clearedStamp === 0 ?', 'return true ?'),
     },
-    seeds: [6],
+    seeds: [37, 39, 49],
   },
   {
     name: 'an owner without a lease still answers reads',
