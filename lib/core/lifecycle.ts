@@ -176,7 +176,7 @@ export class Lifecycle {
 
   /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
   #owesEvents(now: number): boolean {
-    // an app that is down is told by the next owners, if there are any
+    // if the app is down, the next owners of the slots send it these events, so wait only if there are none
     const oldest = this.#ports.presence.oldestEventTime(!this.#hasSuccessor());
     this.#owed ??= { upTo: this.#ports.wallNow(), oldest, takenAt: now };
     if (oldest !== this.#owed.oldest) Object.assign(this.#owed, { oldest, takenAt: now });

@@ -192,7 +192,7 @@ export class Owner {
   #refusalByState(entry: Entry, slot: Slot): AppendResult | null {
     const { key, replaces, kind } = entry;
     if (kind === 'deletion') return refusalOfDeletion(this.#store, entry);
-    // a value that this node hides, shows again or removes is no concern of the limits
+    // the limits do not apply when this node itself hides, restores or removes a value
     if ((key === undefined && replaces === undefined) || entry.version !== undefined) return null;
     if (this.#ports.awaitsEntries(slot)) return SLOT_MOVED;
     return key === undefined ? refusalOfEdit(this.#store, replaces!, entry) : refusalOfKey(this.#store, key, entry);
