@@ -29,6 +29,19 @@ export function parseMessages(json: Buffer | string): unknown {
   return value;
 }
 
+/**
+ * Reads JSON values that follow each other, as in NDJSON. Every field `data` in the outer `levels` of lists and objects is JSON text
+ * on one line, or `TOO_DEEP`.
+ * @throws HalodError `bad-json`, `too-large`
+ */
+export function parseCommands(json: Buffer | string, levels = 4): unknown[] {
+  const scanner = new Scanner(json, 0);
+  const values: unknown[] = [];
+  while (values.length < LIMITS.jsonValuesMax && scanner.hasMore()) values.push(scanner.withData(levels));
+  scanner.end();
+  return values;
+}
+
 /** JSON.parse for a text from outside, whose values are counted first. @throws HalodError `bad-json`, `too-large` */
 export function parseJson(text: string): unknown {
   const scanner = new Scanner(text, 0);
@@ -124,7 +137,31 @@ class Scanner {
     if (this.#peek() !== undefined || this.#at > this.#end) this.#fail();
   }
 
+  hasMore(): boolean {
+    return this.#peek() !== undefined;
+  }
+
   // reading
+
+  /** Any value. In its outer `levels`, `data` stays text. */
+  withData(levels: number): unknown {
+    const first = this.#peek();
+    if (levels === 0 || (first !== OPEN_MAP && first !== OPEN_LIST)) return this.#value();
+    if (first === OPEN_LIST) {
+      const list: unknown[] = [];
+      for (let hasMore = this.#open(CLOSE_LIST); hasMore; hasMore = this.#continues(CLOSE_LIST))
+        list.push(this.withData(levels - 1));
+      return list;
+    }
+    const fields: Record<string, unknown> = {};
+    for (let hasMore = this.#open(CLOSE_MAP); hasMore; hasMore = this.#continues(CLOSE_MAP)) {
+      const key = this.#key();
+      this.#skipColon();
+      if (key === '__proto__') this.skipValue();
+      else fields[key] = key === 'data' ? this.data() : this.withData(levels - 1);
+    }
+    return fields;
+  }
 
   /** A message, or a list of them. `levels` is 2 for a whole frame, and 1 for the field `messages` in it. */
   messages(levels: number): unknown {

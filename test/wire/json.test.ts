@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { isData, parseJson, parseMessages, TOO_DEEP } from '../../lib/wire/json.js';
+import { isData, parseCommands, parseJson, parseMessages, TOO_DEEP } from '../../lib/wire/json.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth);
@@ -94,4 +94,16 @@ test('each message of a frame has its own publisher, however alike they are', (t
     ['ab', 'ab', 'abc', 'ab', 'a"', 'a"', 1, 12, 'é', 'é'].map((publisher) => ({ publisher })),
   );
   t.deepEqual(parseMessages(text), JSON.parse(text));
+});
+
+test('commands follow each other, and their data stays text at each of the outer levels', (t) => {
+  const text = '{"data":1.50}\n{"commands":[{"publish":{"data":12345678901234567890,"tags":{"data":"a"}}}]} 7\n';
+  t.deepEqual(parseCommands(text), [
+    { data: '1.50' },
+    { commands: [{ publish: { data: '12345678901234567890', tags: { data: 'a' } } }] },
+    7,
+  ]);
+  t.deepEqual(parseCommands(' '), []);
+  for (const invalid of ['{"a":1}}', '{"data":}', '[1,]', '{"a":[', '1 '.repeat(LIMITS.jsonValuesMax + 1)])
+    t.throws(() => parseCommands(invalid));
 });
