@@ -4,19 +4,16 @@
  */
 import { appended } from './memory/appended.js';
 import { Deque } from './memory/deque.js';
-import type { Slices } from './slices.js';
+import { COST, type Slices } from './slices.js';
 
 /** This many readers never wait. */
 const READERS_AT_ONCE = 64;
-/** What one step delivers at most. A transport encodes each message once per step. */
-const STEP_MAX = { readers: 64, messages: 128, bytes: 256 * 1024 } as const;
+/** What one step delivers at most, so that two steps fill a slice. A transport encodes each message once per step. */
+const STEP_MAX = { readers: 40, messages: 128, bytes: 256 * 1024 } as const;
 /** Above this backlog, `send` does two messages' worth of delivery work itself, so the backlog shrinks. One full batch fits. */
 const WAITING_BYTES_MAX = 2 * 1024 * 1024;
 /** A generous estimate of the overhead of a waiting message. */
 const MESSAGE_BYTES = 1024;
-/** Costs (slices.ts) of the write that follows a reader's turn, and of each message in it. */
-const READER_COST = 20;
-const MESSAGE_COST = 0.2;
 
 /** Gives one message to one reader. It may be called much later, so it must not depend on anything that changes, nor send another. */
 type Message<R> = (reader: R) => void;
@@ -139,7 +136,7 @@ class LaterReaders<R> {
     this.#fanOut.waitingBytes += MESSAGE_BYTES + bytes;
     const mustKeepUp = this.#fanOut.waitingBytes > WAITING_BYTES_MAX;
     const shareOfWrite = Math.max(1 / STEP_MAX.messages, bytes / STEP_MAX.bytes);
-    this.#run(mustKeepUp ? 2 * this.size * (MESSAGE_COST + shareOfWrite * READER_COST) : 0);
+    this.#run(mustKeepUp ? 2 * this.size * (COST.glance + shareOfWrite * COST.send) : 0);
   }
 
   deliverWaiting(reader: R, messagesMax: number): void {
@@ -162,7 +159,7 @@ class LaterReaders<R> {
         const places = take(unvisited, STEP_MAX.readers);
         const cost = this.#deliver(places.filter((place) => this.#isBehind(place)));
         for (const { next } of places) if (next !== GONE) allHave = Math.min(allHave, next);
-        yield cost + places.length * MESSAGE_COST;
+        yield cost + places.length * COST.glance;
       }
       while (this.#waiting.first < allHave) this.#fanOut.waitingBytes -= MESSAGE_BYTES + this.#waiting.shift()!.bytes;
     }
@@ -173,7 +170,7 @@ class LaterReaders<R> {
     let index = this.#waiting.end;
     for (const { next } of places) index = Math.min(index, next);
     const end = Math.min(this.#waiting.end, index + STEP_MAX.messages);
-    let cost = places.length * READER_COST;
+    let cost = places.length * COST.send;
     for (let bytes = 0; index < end && bytes < STEP_MAX.bytes; index++) {
       const waiting = this.#waiting.at(index)!;
       for (const place of places) {
@@ -182,7 +179,7 @@ class LaterReaders<R> {
         waiting.message(place.reader);
       }
       bytes += waiting.bytes;
-      cost += places.length * MESSAGE_COST;
+      cost += places.length * COST.glance;
     }
     return cost;
   }

@@ -9,15 +9,13 @@ import type { Copies } from './channel/copies.js';
 import type { SlotLog } from './channel/log.js';
 import type { Peer } from './channel/peer.js';
 import type { ChannelStore } from './channel/store.js';
-import { COST_PER_SHARE, type Slices } from './slices.js';
+import { COST, COST_PER_SHARE, type Slices } from './slices.js';
 import type { Table } from './table/table.js';
 
 /** How often a joining node repeats its requests, and a leaving node its offers. */
 const REPEAT_INTERVAL_MS = 300;
 /** A joining node asks about this many slots at a time, and about more while they have few logs, so that no answer takes long. */
 const SLOTS_PER_REQUEST = 128;
-/** The cost (slices.ts) of counting what is unconfirmed in a slot. */
-const COUNT_COST = 4;
 /** A joining node does not wait for the last entries of each log, up to this many, because logs keep growing. */
 const MISSING_ENTRIES_MAX = 100;
 /** Assumed age of entries that are not among the recent ones of their log, so that a leaving node waits for them. */
@@ -66,12 +64,13 @@ export class Handover {
   readonly #count: (budget: number) => void;
   #unconfirmed = NOT_COUNTED;
   #offersAt = 0;
-  #now = 0;
+  readonly #slices: Slices;
 
   constructor(store: ChannelStore, copies: Copies, slices: Slices, timeAt: (now: number) => number) {
     this.#store = store;
     this.#copies = copies;
     this.#timeAt = timeAt;
+    this.#slices = slices;
     this.#count = slices.job(
       () => this.#countAndOffer(),
       () => true,
@@ -104,7 +103,6 @@ export class Handover {
 
   /** Repeats the requests to nodes that have not answered, or hold more than has arrived here. */
   tick(now: number): void {
-    this.#now = now;
     if (this.#fetches === null) return;
     // peers send the slots in their own order, so those of the current request may be long in coming
     if (this.#store.takeOldestReceivedTime() < this.#timeAt(this.#beganAt)) this.#progressAt = now;
@@ -139,7 +137,7 @@ export class Handover {
     if (this.#isDone(fetch)) return;
     if (fetch.held !== null) {
       const missing = this.#missingOf(fetch.held);
-      if (missing < fetch.missing) this.#progressAt = this.#now;
+      if (missing < fetch.missing) this.#progressAt = this.#slices.now;
       fetch.missing = missing;
       if (missing === 0) {
         const slots = fetch.held.length < SLOTS_PER_REQUEST / 4 ? 4 * SLOTS_PER_REQUEST : SLOTS_PER_REQUEST;
@@ -147,8 +145,8 @@ export class Handover {
         Object.assign(fetch, { done: fetch.end, end, repeatAt: 0, held: null });
       }
     }
-    if (this.#isDone(fetch) || this.#now < fetch.repeatAt) return;
-    fetch.repeatAt = this.#now + REPEAT_INTERVAL_MS;
+    if (this.#isDone(fetch) || this.#slices.now < fetch.repeatAt) return;
+    fetch.repeatAt = this.#slices.now + REPEAT_INTERVAL_MS;
     fetch.request = this.#copies.nextRequest();
     const slots = this.#slots.slice(Math.max(0, fetch.done), fetch.end);
     peer.queueMessage({ type: 'ask', request: fetch.request, slots, held: this.#store.heldOf(slots) });
@@ -169,13 +167,12 @@ export class Handover {
 
   /** Returns the latest count of what other nodes must still confirm. Every `REPEAT_INTERVAL_MS` it offers them these logs again. */
   offerUnconfirmed(now: number): Unconfirmed {
-    this.#now = now;
     if (this.#unconfirmed.countedAt < now) this.#count(COST_PER_SHARE);
     return this.#unconfirmed;
   }
 
   *#countAndOffer(): Generator<number, void> {
-    const countedAt = this.#now;
+    const countedAt = this.#slices.now;
     const next = this.#copies.nextTable ?? this.#copies.table;
     const areOffersDue = countedAt >= this.#offersAt;
     if (areOffersDue) this.#offersAt = countedAt + REPEAT_INTERVAL_MS;
@@ -193,13 +190,13 @@ export class Handover {
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         const address = log.recentAddress(confirmed + 1);
-        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, this.#now));
+        oldestMs = Math.max(oldestMs, address === undefined ? OLD_ENTRY_MS : this.#ageOf(address, this.#slices.now));
         if (areOffersDue)
           for (const peer of peers) if (peer.isUp && log.progressOf(peer).match < log.end) peer.queueOffer(log);
       }
       if (left > 0) slotsLeft++;
       entriesLeft += left;
-      yield COUNT_COST;
+      yield COST.update;
     }
     this.#unconfirmed = { slotsLeft, entriesLeft, oldestMs, countedAt };
   }

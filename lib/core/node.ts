@@ -143,11 +143,13 @@ export class Core {
 
   /** Restores history from the journal of this node's last process. Call it before `start`. */
   restore(records: Iterable<Uint8Array>, now: number): Restored {
+    this.slices.setTime(now);
     this.#parts.clock.tick(now);
     return this.channels.restore(records, now);
   }
 
   start(now: number): void {
+    this.slices.setTime(now);
     this.#startedAt = now;
     this.#parts.clock.tick(now);
     this.membership.start(now);
@@ -158,6 +160,7 @@ export class Core {
 
   /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
   tick(now: number): void {
+    this.slices.setTime(now);
     this.#parts.clock.tick(now);
     this.membership.tick(now);
     this.channels.tick(now);
@@ -184,6 +187,7 @@ export class Core {
 
   /** Starts to leave the cluster. `onDrainProgress` reports each step, the last one with the phase `left`. */
   drain(now: number): void {
+    this.slices.setTime(now);
     this.#parts.lifecycle.drain(now);
     this.#afterInput(now);
   }
@@ -201,6 +205,7 @@ export class Core {
 
   /** Call it after each turn in which the core called `flushSoon`. It sends what the turn produced to clients and peers. */
   flush(now: number): void {
+    this.slices.setTime(now);
     // parts that send something from here on need not request a flush, because it is sent below
     this.#flushRequested = true;
     // Flushing the channels may give them new work, whose messages should go into the same frames. After three passes
@@ -230,6 +235,7 @@ export class Core {
     dialled?: string,
     wire: number = WIRE_VERSIONS.wire,
   ): void {
+    this.slices.setTime(now);
     this.#inbox.onPeerReset(peer, now);
     this.channels.onPeerUp(peer, generation, now, wire);
     this.#parts.network.onLinkUp(peer, wire, now);
@@ -241,6 +247,7 @@ export class Core {
   }
 
   onLinkDown(peer: NodeId, why: LinkDownReason, now: number): void {
+    this.slices.setTime(now);
     this.#parts.network.onLinkDown(peer, why);
     this.channels.onPeerDown(peer, now);
     this.#parts.revocationSpread.onLinkDown(peer);
@@ -251,16 +258,19 @@ export class Core {
 
   /** This node sent the peer a frame a while ago, and has received nothing from it since. */
   onLinkQuiet(peer: NodeId, now: number): void {
+    this.slices.setTime(now);
     this.membership.onLinkQuiet(peer, now);
     this.#afterInput(now);
   }
 
   onDialFailed(url: string, why: DialFailure, now: number): void {
+    this.slices.setTime(now);
     this.membership.onDialFailed(url, why);
     this.#afterInput(now);
   }
 
   onFrame(peer: NodeId, bytes: Uint8Array, now: number): void {
+    this.slices.setTime(now);
     try {
       const frame = decodeFrame(bytes);
       this.#parts.network.onHeard(peer, now);
@@ -296,6 +306,7 @@ export class Core {
   // clients and apps
 
   openSession(sink: SessionSink, request: SessionRequest, now: number): Session {
+    this.slices.setTime(now);
     const session = this.sessions.open(sink, request, now);
     this.#requestFlush();
     return session;
@@ -306,6 +317,7 @@ export class Core {
    * error.
    */
   publish(request: AppendRequest, now: number): void {
+    this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
     // no owner is known yet, and the publisher should not wait any longer
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
@@ -316,6 +328,7 @@ export class Core {
 
   /** Like `publish` with a key, but answers `moved` if this node is not the owner. So a former owner cannot overwrite a value. */
   setKeyAsOwner(request: AppendRequest, now: number): void {
+    this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
     if (this.#parts.network.hasOldPeer) return request.done(refusal('not-upgraded'));
     if (this.channels.lease.isLost(now)) return request.done(SLOT_MOVED);
@@ -329,26 +342,31 @@ export class Core {
    * @throws HalodError `overloaded`
    */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
+    this.slices.setTime(now);
     this.#parts.revocationSpread.revoke(request, answer, now);
     this.#afterCall();
   }
 
   history(...query: Parameters<HistoryQueries['history']>): void {
+    this.slices.setTime(query[4]);
     this.#parts.queries.history(...query);
     this.#afterCall();
   }
 
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
   observePresence(...args: Parameters<Parts['presence']['observe']>): void {
+    this.slices.setTime(args[1]);
     this.#parts.presence.observe(...args);
   }
 
   /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
   openEventFeed(onWaiting: () => void, now: number): EventQueue {
+    this.slices.setTime(now);
     return this.#parts.presence.openFeed(onWaiting, now);
   }
 
   presence(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
+    this.slices.setTime(now);
     this.#parts.presence.ask(channel, answer, now);
     this.#afterCall();
   }
@@ -435,7 +453,7 @@ export class Core {
 
   #adoptTable(now: number): void {
     const previousIteration = this.placement.table.iteration;
-    this.#parts.feeds.beforeTable(now);
+    this.#parts.feeds.beforeTable();
     this.#parts.presence.beforeTable();
     this.placement.adopt();
     const { table } = this.placement;
@@ -455,7 +473,7 @@ export class Core {
     if (table.iteration === previousIteration) return;
     this.#ports.onEvent({ type: 'table', iteration: table.iteration, members: table.members.length });
     this.#tableChanged = true;
-    this.#parts.feeds.onTable(now);
+    this.#parts.feeds.onTable();
     this.#parts.publishRouter.onTable(now);
     this.#parts.sessionMoves.rescan();
     this.sessions.onTable(now);
@@ -477,7 +495,7 @@ export class Core {
     if (tableChanged) this.#parts.presence.onTable(now);
     else if (served.length > 0) this.#parts.presence.onServed(served, now);
     this.#parts.feeds.tick(now);
-    this.#parts.earlyInterests.recheck(now);
+    this.#parts.earlyInterests.recheck();
   }
 
   #requestFlush(): void {

@@ -261,7 +261,7 @@ export class Parts {
         presenceOf: (...args) => this.presence.presenceOf(...args),
         isRefusing: (peer) => this.network.isRefusing(peer),
         onLeaseLost: () => this.publishRouter.expireAll(),
-        deliver: (channel, entries, now) => this.feeds.onEntries(channel, entries, now),
+        deliver: (channel, entries) => this.feeds.onEntries(channel, entries),
         gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
         positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
         received: (channel, now) => this.feeds.onReceived(channel, now),
@@ -386,8 +386,8 @@ export class Parts {
         return others.filter(isLive).map((m) => m.id);
       },
       linked: () => this.network.linked,
-      apply: (revocations, now) => {
-        enforcement.enforce(revocations, now);
+      apply: (revocations) => {
+        enforcement.enforce(revocations);
         this.#ports.revocationsChanged?.();
       },
       whenApplied: (onApplied) => enforcement.whenDone(onApplied),
@@ -396,6 +396,7 @@ export class Parts {
 
   #sessionsPorts(): SessionsPorts {
     return {
+      slices: this.slices,
       feeds: this.feeds,
       permissions: this.permissions,
       balance: this.balance,
@@ -447,7 +448,7 @@ export class Parts {
         wallNow: () => this.#ports.wallNow(),
         announce: (state, now) => this.membership.setState(state, now),
         sessionCount: () => this.sessions.admitted.size,
-        closeSessions: () => this.slices.add(this.sessions.closeAll(this.slices)),
+        closeSessions: () => this.slices.add(this.sessions.closeAll()),
         onStateChange: (state) => this.#core.stateChanged(state),
         onDrainProgress: (progress) => this.#ports.onDrainProgress(progress),
         warn: (text) => this.#ports.warn?.(text),

@@ -20,8 +20,7 @@ export class PeerInbox {
     if (number < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (number < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
     if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message), now);
-    if (number >= REVOCATIONS_FROM)
-      return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message), now);
+    if (number >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
     this.#onRouting(from, decodeRouting(message), now);
   }
 
@@ -86,7 +85,7 @@ export class PeerInbox {
 
   /** The peer has failed or left. Its own requests are still answered, because a node that leaves waits for these answers. */
   onPeerGone(peer: NodeId, now: number): void {
-    this.#parts.feeds.onPeerReset(peer, now);
+    this.#parts.feeds.onPeerReset(peer);
     this.#parts.earlyInterests.onPeerReset(peer);
     this.#parts.peerReaders.onPeerReset(peer);
     this.#parts.publishRouter.onPeerGone(peer);

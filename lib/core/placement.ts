@@ -24,8 +24,8 @@ const isDraining = ({ state }: Member) => state === 'draining';
 
 /** The current table, the next one, the one for homes, and that of `withSelf`. */
 const TABLES_KEPT = 4;
-/** In the unit of `Slices`. */
-const PLAN_AT_ONCE_COST = 100;
+/** A small table is planned within this budget (slices.ts), and so at once. */
+const PLAN_AT_ONCE_BUDGET = 100;
 
 export interface PlacementPorts {
   readonly self: NodeId;
@@ -103,7 +103,7 @@ export class Placement {
   /** Computes `nextTable` and `homeTable` from the current view: at once if that is cheap, as when no node is joining or draining. */
   planNext(): void {
     this.#isPlanOutdated = true;
-    this.#plan(PLAN_AT_ONCE_COST);
+    this.#plan(PLAN_AT_ONCE_BUDGET);
   }
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */

@@ -13,17 +13,13 @@ import { isLive } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
 import type { Placement } from './placement.js';
 import { type Session, SessionReader } from './session/session.js';
-import type { Slices, Work } from './slices.js';
+import { COST, type Slices, type Work } from './slices.js';
 
 const CHECK_INTERVAL_MS = 500;
 /** A member that is unreachable for this long, and still not suspected, is alive. A node may also search this long at its start. */
 const PATIENCE_MS = 3_000;
 /** A client that is still not served this long after it got the error is disconnected, so that it can try another node. */
 const DISCONNECT_AFTER_MS = 5_000;
-
-/** Costs (slices.ts) of checking one reader, and of telling or disconnecting one session. */
-const CHECK_COST = 1;
-const SESSION_COST = 25;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
 const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
@@ -97,7 +93,7 @@ export class Reachability {
     this.#toldAt = new Map();
     for (const channel of feeds.channels()) {
       for (const reader of feeds.readersOf(channel)) {
-        yield CHECK_COST;
+        yield COST.check;
         // a subscription of the app has no other node to try, and the app gets the node's warning
         if (!(reader instanceof SessionReader) || reader.session.isHidden || !isUnserved(reader)) continue;
         this.#toldAt.set(reader.session, previous.get(reader.session) ?? now);
@@ -106,7 +102,7 @@ export class Reachability {
     for (const [session, toldAt] of this.#toldAt) {
       if (toldAt === now) session.send({ type: 'error', error: error.toBody() });
       else if (now - toldAt >= DISCONNECT_AFTER_MS) session.closeAfterAnswers(CLOSE.draining, error.message, now);
-      yield SESSION_COST;
+      yield COST.send;
     }
     this.#isTelling = false;
   }

@@ -11,6 +11,22 @@ import { Deque } from './memory/deque.js';
  */
 export type Work = Iterator<number, void>;
 
+/** What a step costs, by the kind of its work. These are rough figures, because a real node also ends a slice by the clock. */
+export const COST = {
+  /** Comparing a field, or adding one more message to a write. */
+  glance: 0.2,
+  /** Looking something up. */
+  check: 1,
+  /** Handling one entry, id or user. */
+  item: 2,
+  /** Updating a slot or a channel. */
+  update: 5,
+  /** Setting a channel up, or sending another node a message about it. */
+  channel: 10,
+  /** Writing to a connection, starting a stream, or publishing a message. */
+  send: 25,
+} as const;
+
 /** A turn spends this much on long work, plus the rest of its last step. */
 export const COST_PER_TURN = 2_000;
 /** With a clock, a slice also ends after this time. */
@@ -47,9 +63,14 @@ export class Slices {
     this.#realNow = realNow;
   }
 
-  /** The time of the slice that is running. */
+  /** The time of the core's latest input. Work reads the time here, because it outlasts the call that began it. */
   get now(): number {
     return this.#now;
+  }
+
+  /** Call it at each input of the core. */
+  setTime(now: number): void {
+    if (now > this.#now) this.#now = now;
   }
 
   get hasWork(): boolean {
@@ -102,7 +123,7 @@ export class Slices {
 
   /** Runs one slice. Call it once per turn, after the messages of that turn have been sent. */
   run(now: number): void {
-    this.#now = now;
+    this.setTime(now);
     const stretch = this.#stretch;
     this.#stretch = 1;
     if (!this.hasWork) return;

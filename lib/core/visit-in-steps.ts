@@ -1,7 +1,5 @@
 /** Goes through a large collection in slices (slices.ts). */
-
-/** Visits that cost less than this in all make one step. */
-const STEP_COST = 20;
+import { COST } from './slices.js';
 
 /**
  * Visits at most as many items as there are at the start, so it ends even if more are added all the time. `visit` returns the cost
@@ -16,7 +14,8 @@ export function* visitInSteps<T>(
   for (const item of items.values()) {
     cost += visit(item);
     if (--left === 0) break;
-    if (cost < STEP_COST) continue;
+    // cheap visits share a step, because ending a step takes time too
+    if (cost < 2 * COST.channel) continue;
     yield cost;
     cost = 0;
   }

@@ -31,7 +31,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
   const edit = { file: 'wire/limits', find: 'channelsMax: 1_000_000', replace: 'channelsMax: 80' };
   type Module = typeof import('../../lib/core/channel/eviction.js');
   await withEdit(edit, 'lib/core/channel/eviction', ({ Eviction }: Module) => {
-    new Eviction(store, { slices: new Slices(() => undefined) }).keepUp(200);
+    new Eviction(store, { slices: new Slices(() => undefined) }).keepUp();
   });
   t.is(store.sizes.channels, 80);
   t.deepEqual([...store.channels].map(({ name }) => name).slice(0, 2), ['room:21', 'room:22']);

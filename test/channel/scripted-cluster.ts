@@ -260,11 +260,16 @@ export class ScriptedCluster {
     for (let turn = 0; turn < TURNS_MAX; turn++) {
       const wakeAt = Math.min(...this.#running().map((name) => this.#nodes.get(name)!.channels.nextWakeAt()));
       if (wakeAt > until) break;
-      this.#now = Math.max(this.#now + 1, wakeAt);
+      this.#setTime(Math.max(this.#now + 1, wakeAt));
       for (const name of this.#running()) this.#nodes.get(name)!.channels.tick(this.#now);
       this.#settle();
     }
-    this.#now = Math.max(this.#now, until);
+    this.#setTime(Math.max(this.#now, until));
+  }
+
+  #setTime(now: number): void {
+    this.#now = now;
+    for (const { slices } of this.#nodes.values()) slices.setTime(now);
   }
 
   /** Runs until no message is in flight. */

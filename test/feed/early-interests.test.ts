@@ -6,8 +6,9 @@ import type { NodeId } from '../../lib/wire/ids.js';
 
 function requestAt(now: number) {
   const node = { isTakingOver: false, isReadable: false, hurriedAt: -1, handledAt: -1 };
+  const slices = new Slices(() => undefined);
   const interests = new EarlyInterests({
-    slices: new Slices(() => undefined),
+    slices,
     slotOf: () => 0,
     isTakingOver: () => node.isTakingOver,
     isOwnerNowOrNext: () => true,
@@ -18,20 +19,27 @@ function requestAt(now: number) {
   interests.tick(0);
   interests.onInterest('b' as NodeId, { type: 'interest', channel: 'c', streamId: 1, after: 'now' }, now);
   const tickUntil = (end: number): void => {
-    for (let i = 0; i < 100 && interests.nextWakeAt() <= end; i++) interests.tick(interests.nextWakeAt());
+    for (let i = 0; i < 100 && interests.nextWakeAt() <= end; i++) {
+      slices.setTime(interests.nextWakeAt());
+      interests.tick(slices.now);
+    }
   };
-  return { node, interests, tickUntil };
+  const recheckAt = (at: number): void => {
+    slices.setTime(at);
+    interests.recheck();
+  };
+  return { node, interests, tickUntil, recheckAt };
 }
 
 test('a request that came before the table hurries its slot, and is handled once the channel is readable', (t) => {
-  const { node, interests, tickUntil } = requestAt(10);
+  const { node, tickUntil, recheckAt } = requestAt(10);
   node.isTakingOver = true;
-  interests.recheck(12);
+  recheckAt(12);
   t.is(node.hurriedAt, 12);
   tickUntil(700);
   t.is(node.handledAt, -1);
   Object.assign(node, { isTakingOver: false, isReadable: true });
-  interests.recheck(701);
+  recheckAt(701);
   t.is(node.handledAt, 701);
 });
 
@@ -60,7 +68,7 @@ test('of thousands of requests, those of a slot with new entries wait at most on
   for (let i = 0; i < 4_000; i++) request(i);
   interests.onPublish(3_999);
   isTakingOver = false;
-  interests.recheck(1);
+  interests.recheck();
   t.is(handled[0], '3999');
   interests.onPublish(3_000);
   t.false(handled.includes('3000'));
@@ -68,9 +76,9 @@ test('of thousands of requests, those of a slot with new entries wait at most on
   t.true(handled.includes('3000') && handled.length < 200);
   isReadable = false;
   request(5_000);
-  interests.recheck(3);
+  interests.recheck();
   isReadable = true;
-  interests.recheck(4);
+  interests.recheck();
   t.true(handled.includes('5000') && handled.length < 300);
   slices.stop();
   t.deepEqual([handled.length, new Set(handled).size], [4_001, 4_001]);

@@ -90,9 +90,14 @@ class FeedHarness {
     this.peers = new PeerReaders(ports, this.feeds);
   }
 
+  tick(now: number): void {
+    this.slices.setTime(now);
+    this.feeds.tick(now);
+  }
+
   commit(...entries: Entry[]): void {
     this.stored.push(...entries);
-    this.feeds.onEntries('c', entries, 0);
+    this.feeds.onEntries('c', entries);
   }
 
   lastSent<T extends RoutingMessage['type']>(type: T): Extract<RoutingMessage, { type: T }> {
@@ -210,7 +215,7 @@ test('a feed that misses an entry requests the stream again from its position', 
     { type: 'feed-entries', channel: 'c', streamId: first.streamId, at: 1, entries: [entry(A, 9)] },
     0,
   );
-  harness.feeds.tick(1_000);
+  harness.tick(1_000);
   const second = harness.lastSent('interest');
   t.not(second.streamId, first.streamId);
   t.is(second.after, '1~AAAAAAAA.7');
@@ -228,12 +233,12 @@ test('when the owner changes, live readers continue from their position', (t) =>
   harness.feeds.attach(reader, 0);
   harness.commit(entry(A, 1));
   harness.owner = OWNER;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.feeds.tick(0);
   t.is(harness.lastSent('interest').after, '1~AAAAAAAA.1');
   harness.stored.push(entry(B, 1, '~AAAAAAAA.1'));
   harness.owner = ME;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.feeds.tick(0);
   t.deepEqual(reader.got.slice(1), ['A1 at 1~AAAAAAAA.1', 'B1 at 1~BBBBBBBB.1~AAAAAAAA.1']);
 });
@@ -242,7 +247,7 @@ test('many feeds look for their new owner in slices', (t) => {
   const harness = new FeedHarness();
   for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
   harness.owner = OWNER;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.feeds.tick(0);
   const perTurn = takePerTurn(harness, () => harness.sent.splice(0).length);
   t.is(
@@ -277,10 +282,10 @@ test('a reader misses nothing if its channel moves away and back before its feed
   const reader = new TestReader('c', 'now');
   harness.feeds.attach(reader, 0);
   harness.owner = OWNER;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.stored.push(entry(B, 1));
   harness.owner = ME;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.commit(entry(B, 2));
   harness.feeds.tick(0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
@@ -354,7 +359,7 @@ function feedWithTwoReaders(): {
   startStream(harness, '1~', 0);
   answerRead(harness, '1~AAAAAAAA.3', [], 0);
   harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId: 1, position: '1~AAAAAAAA.3' }, 0);
-  harness.feeds.onPeerReset(OWNER, 0);
+  harness.feeds.onPeerReset(OWNER);
   harness.feeds.tick(0);
   startStream(harness, '1~AAAAAAAA.3', 0);
   harness.feeds.attach(second, 0);
@@ -372,7 +377,7 @@ test('a reader goes live only once it has the entries that other readers got fro
   // the new owner has not committed A2 and A3 yet, and will not stream them, because this feed already has them
   answerNoMore(0);
   t.is(second.state, 'catching');
-  harness.feeds.tick(FEED_TIMES.retryMs);
+  harness.tick(FEED_TIMES.retryMs);
   answerRead(harness, '1~AAAAAAAA.3', [entry(A, 2), entry(A, 3)], 30);
   t.is(second.state, 'live');
   t.deepEqual(second.got.slice(1), ['A2 at 1~AAAAAAAA.2', 'A3 at 1~AAAAAAAA.3']);
@@ -383,7 +388,7 @@ test('a reader does not wait forever for entries the new owner lacks: the stream
   const { harness, first, second, answerNoMore } = feedWithTwoReaders();
   for (let now = 0; now < FEED_TIMES.ownerBehindMs; now += FEED_TIMES.retryMs) {
     answerNoMore(now);
-    harness.feeds.tick(now);
+    harness.tick(now);
   }
   const oldStreamId = harness.lastSent('interest').streamId;
   answerNoMore(FEED_TIMES.ownerBehindMs);
@@ -511,7 +516,7 @@ function loseManyChannels() {
   harness.feeds.attach(reader, 0);
   harness.sent.length = 0;
   harness.owner = OWNER;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   return { harness, reader };
 }
 
@@ -538,9 +543,9 @@ test('a feed that gets a new reader or a message does not wait for its turn to f
 test('a reader misses nothing if its channel comes back before its feed has had its turn', (t) => {
   const { harness, reader } = loseManyChannels();
   harness.stored.push(entry(B, 1));
-  harness.feeds.beforeTable(0);
+  harness.feeds.beforeTable();
   harness.owner = ME;
-  harness.feeds.onTable(0);
+  harness.feeds.onTable();
   harness.commit(entry(B, 2));
   harness.feeds.tick(0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
@@ -560,10 +565,10 @@ function readManyChannels(): { harness: FeedHarness; reader: TestReader; streamI
 test('the streams of a broken link are found in slices, and each is requested again once', (t) => {
   const { harness } = readManyChannels();
   harness.sent.length = 0;
-  harness.feeds.onPeerReset(OWNER, 0);
+  harness.feeds.onPeerReset(OWNER);
   t.true(harness.slices.hasWork);
   // a link that opens counts as a reset too
-  harness.feeds.onPeerReset(OWNER, 0);
+  harness.feeds.onPeerReset(OWNER);
   for (let turn = 0; turn < 100; turn++) {
     harness.feeds.tick(0);
     harness.slices.run(0);
@@ -574,7 +579,7 @@ test('the streams of a broken link are found in slices, and each is requested ag
 
 test('a feed whose link has broken takes nothing more from its stream, even before it has had its turn', (t) => {
   const { harness, reader, streamId } = readManyChannels();
-  harness.feeds.onPeerReset(OWNER, 0);
+  harness.feeds.onPeerReset(OWNER);
   harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId, position: '1~AAAAAAAA.9' }, 0);
   harness.feeds.onReceived('c', 0);
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered']);

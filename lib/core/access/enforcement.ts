@@ -6,12 +6,8 @@ import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Revocation } from '../../wire/revocations.js';
 import type { OpenSocket } from '../api.js';
 import type { Session } from '../session/session.js';
-import { COST_PER_SHARE, type Slices } from '../slices.js';
+import { COST, COST_PER_SHARE, type Slices } from '../slices.js';
 import type { Permissions } from './permissions.js';
-
-/** Costs (../slices.ts) of checking one session, and of closing it or asking the app about it. */
-const CHECK_COST = 2;
-const CHANGE_COST = 30;
 
 export interface EnforcementPorts {
   readonly slices: Pick<Slices, 'job' | 'now'>;
@@ -33,7 +29,6 @@ export class Enforcement {
   readonly #ports: EnforcementPorts;
   #running: Pass | null = null;
   #next: Pass | null = null;
-  #calledAt = 0;
   readonly #run: (budget: number) => void;
 
   constructor(ports: EnforcementPorts) {
@@ -41,13 +36,12 @@ export class Enforcement {
     this.#run = ports.slices.job(() => this.#checkAll());
   }
 
-  enforce(revocations: readonly Revocation[], now: number): void {
-    this.#calledAt = now;
+  enforce(revocations: readonly Revocation[]): void {
     const next: Pass = this.#next ?? { effects: new Set(), onDone: [] };
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
       if (kind !== 'token' && subject !== '') {
-        for (const session of this.#ports.sessions().ofUser(subject)) this.#apply(effect, session, now);
+        for (const session of this.#ports.sessions().ofUser(subject)) this.#apply(effect, session);
       } else next.effects.add(effect);
     }
     this.#next = next;
@@ -66,13 +60,12 @@ export class Enforcement {
       const pass = this.#next;
       [this.#running, this.#next] = [pass, null];
       for (const session of pass.effects.size > 0 ? this.#ports.sessions().all() : []) {
-        for (const effect of pass.effects)
-          yield this.#apply(effect, session, Math.max(this.#calledAt, this.#ports.slices.now));
+        for (const effect of pass.effects) yield this.#apply(effect, session);
       }
       const sockets = this.#ports.sockets();
       for (const socket of sockets) {
         socket.enforce();
-        yield sockets.has(socket) ? CHECK_COST : CHANGE_COST;
+        yield sockets.has(socket) ? COST.item : COST.send;
       }
       this.#running = null;
       for (const onDone of pass.onDone) onDone();
@@ -80,14 +73,14 @@ export class Enforcement {
   }
 
   /** Returns the cost. */
-  #apply(effect: Effect, session: Session, now: number): number {
-    if (session.state === 'closed') return CHECK_COST;
+  #apply(effect: Effect, session: Session): number {
+    if (session.state === 'closed') return COST.item;
     if (effect === 'refresh') session.sink.refresh?.();
-    else if (!closeIfRevoked(session, this.#ports.permissions, now)) {
+    else if (!closeIfRevoked(session, this.#ports.permissions, this.#ports.slices.now)) {
       session.endForbidden();
-      return CHECK_COST;
+      return COST.item;
     }
-    return CHANGE_COST;
+    return COST.send;
   }
 }
 

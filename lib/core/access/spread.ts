@@ -25,7 +25,7 @@ export interface SpreadPorts {
   /** Nodes to which a link is up. */
   linked(): Iterable<NodeId>;
   /** Enforces entries that are new here: ends the connections and subscriptions that they forbid. */
-  apply(entries: readonly Revocation[], now: number): void;
+  apply(entries: readonly Revocation[]): void;
   /** Calls back once that is done for all entries so far. */
   whenApplied(onApplied: () => void): void;
 }
@@ -56,7 +56,7 @@ export class RevocationSpread {
   /** @throws HalodError `overloaded` if there are too many revocations */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     const entry = this.#revocations.add(request);
-    this.#ports.apply([entry], now);
+    this.#ports.apply([entry]);
     const peers = this.#ports.peers();
     const req = ++this.#lastReq;
     const deadlineAt = now + REVOKE_TIMES.answerMs;
@@ -77,11 +77,11 @@ export class RevocationSpread {
     else this.#ports.send(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
   }
 
-  onMessage(from: NodeId, m: RevocationMessage, now: number): void {
+  onMessage(from: NodeId, m: RevocationMessage): void {
     switch (m.type) {
       case 'revocations': {
         const added = this.#revocations.merge(m.items);
-        if (added.length > 0) this.#ports.apply(added, now);
+        if (added.length > 0) this.#ports.apply(added);
         if (m.req > 0)
           this.#ports.whenApplied(() => this.#ports.send(from, { type: 'revocations-merged', req: m.req }));
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });

@@ -114,10 +114,10 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
-      this.#eviction.keepUp(now);
+      this.#eviction.keepUp();
     }
     // the time since the last sweep is so long that this one checks all channels
-    this.#retention.sweep(now, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
+    this.#retention.sweep(Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
     this.#journal?.startRewrite(now);
     const { entries: messages, channels, bytes } = this.store.sizes;
@@ -269,8 +269,8 @@ export class Channels {
     if (now >= this.#retentionAt) {
       this.#retentionAt = now + RETENTION_INTERVAL_MS;
       if (this.copies.refusesPublishes) this.#retention.onRefusingPublishes(now);
-      this.#retention.sweep(now, RETENTION_INTERVAL_MS, COST_PER_SHARE);
-      this.#eviction.tick(now);
+      this.#retention.sweep(RETENTION_INTERVAL_MS, COST_PER_SHARE);
+      this.#eviction.tick();
       this.store.tick(now);
       this.#keyUpkeep.tick(now);
       this.#formerSlots.tick(now);
@@ -314,7 +314,7 @@ export class Channels {
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
-    this.#eviction.keepUp(now);
+    this.#eviction.keepUp();
     // the roster has to see the user before a short visit ends, or the user would only seem to be missing
     for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);
   }

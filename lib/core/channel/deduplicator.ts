@@ -10,7 +10,7 @@ import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import { RemovedIdsBySlot } from '../memory/removed-ids.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Slices, type Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
 import type { Channel } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
@@ -24,9 +24,6 @@ type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
 /** What happens to the id of a removed message: it is free at once, or stays taken for a while, on this node or also on new copies. */
 type RemovedId = 'free' | 'remember' | 'pass on';
-
-/** The cost of freeing an id: see ../slices.ts. */
-const FREE_COST = 2;
 
 export class Deduplicator {
   readonly #entries: Entries;
@@ -181,7 +178,7 @@ export class Deduplicator {
     this.#freeing.set(channel, freeing.add(before));
     for (const address of this.#entries.between(channel, before, stamp)) {
       this.#free(channel, this.#entries.at(address), before);
-      yield FREE_COST;
+      yield COST.item;
     }
     freeing.delete(before);
     if (freeing.size === 0) this.#freeing.delete(channel);

@@ -1,13 +1,10 @@
 /** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
 import { idToDelete } from '../../wire/entry.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Slices, type Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
 import { type Entries, editOf } from './entries.js';
 import type { KeyStore } from './key-store.js';
-
-/** The cost (../slices.ts) of erasing an entry. */
-const ERASE_COST = 3;
 
 export class Deletions {
   /** Channels that begin with entries which a clearing has erased. A full node removes those first. */
@@ -80,7 +77,7 @@ export class Deletions {
     // a later entry may repeat a value from before the clearing
     for (const address of this.#entries.between(channel, firstStamp, channel.lastStamp)) {
       this.#eraseIfDeleted(channel, address);
-      yield ERASE_COST;
+      yield COST.update;
     }
   }
 

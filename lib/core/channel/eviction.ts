@@ -4,12 +4,10 @@
  * have made necessary, so no backlog builds up; anything beyond that runs in slices.
  */
 import { LIMITS } from '../../wire/limits.js';
+import { COST } from '../slices.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
 
-/** Costs (../slices.ts) of looking at an entry, and of removing or moving one. */
-const VISIT_COST = 0.2;
-const REMOVE_COST = 2;
 /** What a turn may spend at once for each byte that it has added: enough to remove as many bytes of the shortest entries. */
 const COST_PER_ADDED_BYTE = 1 / 16;
 /** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
@@ -29,7 +27,6 @@ export class Eviction {
   #isStuck = false;
   /** `ChannelStore.addedBytes` at the end of the previous turn. */
   #addedBytes = 0;
-  #now = 0;
   #warnAt = 0;
 
   constructor(store: ChannelStore, ports: Ports) {
@@ -40,21 +37,20 @@ export class Eviction {
   }
 
   /** Call it at the end of each turn that may have added something. */
-  keepUp(now: number): void {
+  keepUp(): void {
     const { addedBytes } = this.#store;
     const budget = (addedBytes - this.#addedBytes) * COST_PER_ADDED_BYTE;
     this.#addedBytes = addedBytes;
-    this.#now = now;
     if (this.#isFull && !this.#isStuck) this.#makeRoom(budget);
     if (this.#wastesTooMuch) this.#compact(budget);
   }
 
   /** Call it about once a second. */
-  tick(now: number): void {
+  tick(): void {
     this.#isStuck = false;
     // the search begins again, because it has passed entries that could not be removed yet, or were moved
     this.#cursors.delete(null);
-    this.keepUp(now);
+    this.keepUp();
     if (this.#store.entries.isWasteful) this.#compact(0);
   }
 
@@ -78,7 +74,7 @@ export class Eviction {
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
       if (channel.length === 0) this.#store.evictChannel(channel);
-      yield REMOVE_COST;
+      yield COST.item;
     }
     this.#isStuck = this.#isFull;
   }
@@ -88,11 +84,11 @@ export class Eviction {
     for (const channel of store.deletions.cleared) {
       while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < channel.clearedStamp) {
         if (!this.#isFull) return;
-        store.removeFirst(channel, 'size', this.#now);
-        yield REMOVE_COST;
+        store.removeFirst(channel, 'size', this.#ports.slices.now);
+        yield COST.item;
       }
       if (channel.length === 0 || store.mayRemoveFirst(channel)) store.deletions.cleared.delete(channel);
-      yield VISIT_COST;
+      yield COST.glance;
     }
   }
 
@@ -104,17 +100,17 @@ export class Eviction {
       const address = this.#nextAddress(user);
       if (address === undefined) return;
       if (user !== null && userBytes.keyOf(entries.at(address).user) !== user) {
-        yield VISIT_COST;
+        yield COST.glance;
         continue;
       }
       const channel = store.channelAt(address);
       while (entries.isHeld(address) && store.mayRemoveFirst(channel)) {
         store.evictedNames.add(channel.slot.number, channel.name);
-        store.removeFirst(channel, 'size', this.#now);
+        store.removeFirst(channel, 'size', this.#ports.slices.now);
         if (channel.length === 0) store.forgetChannel(channel);
-        yield REMOVE_COST;
+        yield COST.item;
       }
-      yield VISIT_COST;
+      yield COST.glance;
     }
   }
 
@@ -127,8 +123,8 @@ export class Eviction {
   }
 
   #warn(): void {
-    if (this.#now < this.#warnAt) return;
-    this.#warnAt = this.#now + WARNING_INTERVAL_MS;
+    if (this.#ports.slices.now < this.#warnAt) return;
+    this.#warnAt = this.#ports.slices.now + WARNING_INTERVAL_MS;
     const { channelCount, options } = this.#store;
     const [cause, remedy] =
       channelCount > LIMITS.channelsMax
@@ -145,8 +141,8 @@ export class Eviction {
   /** Frees one segment, and more while too much space is wasted. */
   *#moveTogether(): Generator<number, void> {
     do {
-      for (const _ of this.#store.cleanSegment()) yield REMOVE_COST;
-      yield REMOVE_COST;
+      for (const _ of this.#store.cleanSegment()) yield COST.item;
+      yield COST.item;
     } while (this.#wastesTooMuch);
   }
 }

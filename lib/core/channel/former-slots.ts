@@ -1,13 +1,9 @@
 /** A former holder of a slot hears of no deletions, so it gives the slot up, and must be sent all of it if it is a holder again. */
-import type { Slices } from '../slices.js';
+import { COST, type Slices } from '../slices.js';
 import type { Copies } from './copies.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
-/** Costs (../slices.ts) of checking a slot, of removing one of its entries, and of giving up the rest. */
-const CHECK_COST = 2;
-const REMOVE_COST = 5;
-const GIVE_UP_COST = 100;
 /** All slots are checked this many times within `formerHolderMs`. */
 const CHECKS = 5;
 
@@ -57,7 +53,7 @@ export class FormerSlots {
   *#checkInSteps(onGivenUp: () => void): Generator<number, void> {
     let hasGivenUp = false;
     for (const slot of this.#store.slots) {
-      yield CHECK_COST;
+      yield COST.item;
       if (slot.logs.length === 0) continue;
       this.#copies.forgetFormerHolders(slot);
       if (!this.#isDue(slot)) continue;
@@ -73,11 +69,11 @@ export class FormerSlots {
     for (const channel of [...slot.channels]) {
       while (this.#leaving === slot && channel.length > 0 && this.#copies.hasHandedOver(slot)) {
         this.#store.removeFirst(channel, 'size', this.#slices.now);
-        yield REMOVE_COST;
+        yield COST.update;
       }
     }
     this.finish();
-    yield GIVE_UP_COST;
+    yield 10 * COST.channel;
   }
 
   /** A slot that still gets entries is an extra copy, on which commits may depend. */

@@ -7,7 +7,7 @@ import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../wire/entry-h
 import { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Slices, type Work } from '../slices.js';
 import { censusName } from './census.js';
 import { bytesOfKept, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
 import type { ChannelsOptions, KeyLimits } from './options.js';
@@ -20,8 +20,6 @@ const TOMBSTONES_SHARE = 1 / 8;
 const NEARLY_FULL_SHARE = 3 / 4;
 /** A lower limit on the keys of a channel is probably meant to be reached. */
 const WARNED_KEYS_MIN = 100;
-/** The cost (../slices.ts) of releasing a kept entry of a channel that was cleared. */
-const RELEASE_COST = 1;
 
 /**
  * A keyed message or an edit was stored twice, by two owners. Readers get only one of the two entries, so they may disagree on
@@ -357,7 +355,7 @@ export class KeyStore {
   *#releaseAll(keys: Keys): Work {
     for (const kept of keys.kept.values()) {
       this.#release(kept);
-      yield RELEASE_COST;
+      yield COST.check;
     }
   }
 

@@ -6,6 +6,7 @@
 import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../wire/entry-head.js';
+import { COST } from '../slices.js';
 import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
 import type { Dispute } from './key-store.js';
@@ -26,9 +27,6 @@ const DISPUTE_WAIT_MS = 1_000;
 /** Keys with an age are checked at least this often, because an older value may arrive from another node. */
 const EXPIRY_CHECK_MS = 60_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
-/** Costs (../slices.ts). */
-const CHECK_COST = 1;
-const PUBLISH_COST = 20;
 
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
@@ -73,12 +71,12 @@ export class KeyUpkeep {
       if (!this.#copies.table || this.#now < dispute.since + DISPUTE_WAIT_MS) continue;
       if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
       else if (this.#now > dispute.since + this.#store.options.extraCopyMs) keys.disputes.delete(name);
-      yield PUBLISH_COST;
+      yield COST.send;
     }
     for (const ofChannel of keys.withBound) {
       for (const value of [...ofChannel.bound]) {
         if (!this.#ports.isReadable(ofChannel.channel)) break;
-        yield this.#isNewest(ofChannel, value) && this.#followUser(ofChannel, value) ? PUBLISH_COST : CHECK_COST;
+        yield this.#isNewest(ofChannel, value) && this.#followUser(ofChannel, value) ? COST.send : COST.check;
       }
     }
     if (!this.#ports.isTimeKnown()) return;
@@ -158,7 +156,7 @@ export class KeyUpkeep {
   }
 
   *#removeExpired(keys: Keys): Generator<number, void> {
-    yield CHECK_COST;
+    yield COST.check;
     if (this.#now < (this.#nextExpiryAt.get(keys) ?? 0)) return;
     const ageMs = keys.limits.keyAge!;
     let waitMs = Math.min(ageMs, EXPIRY_CHECK_MS);
@@ -169,7 +167,7 @@ export class KeyUpkeep {
       if (value.length > 0 && leftMs > 0) break;
       const isDue = value.length > 0 && this.#isNewest(keys, value);
       if (isDue) this.#remove(keys, value);
-      yield isDue ? PUBLISH_COST : CHECK_COST;
+      yield isDue ? COST.send : COST.check;
     }
     this.#nextExpiryAt.set(keys, this.#now + waitMs);
   }
@@ -186,7 +184,7 @@ export class KeyUpkeep {
     for (let oldest = keys.oldestTombstone; oldest !== undefined; oldest = keys.oldestTombstone) {
       if (this.#ageOf(keys.read(oldest).stamp) < keptMs) return;
       keys.forget(oldest);
-      yield CHECK_COST;
+      yield COST.check;
     }
   }
 

@@ -6,6 +6,7 @@
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isNewerLog } from '../../wire/log-name.js';
+import { COST } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
@@ -17,9 +18,6 @@ const CHECK_ALL_MS = 60_000;
 const SWEEP_CHANNELS_MIN = 1_000;
 /** If more than this share of the memory is used, empty channels are forgotten early, so that they push out no messages. */
 const NEARLY_FULL_SHARE = 0.9;
-/** Costs (../slices.ts) of checking a channel, and of removing an entry. */
-const CHECK_COST = 1;
-const REMOVE_COST = 1;
 
 type Ports = Pick<ChannelsPorts, 'timeAt' | 'isTimeKnown' | 'slices'>;
 
@@ -30,7 +28,6 @@ export class Retention {
   #uncheckedChannels: Iterator<Channel> | null = null;
   /** How many more channels the sweep has to check, and the time for which it checks them. */
   #channelsDue = 0;
-  #now = 0;
   #keepsProducersUntil = 0;
 
   constructor(store: ChannelStore, ports: Ports) {
@@ -52,8 +49,7 @@ export class Retention {
    * Removes what has become too old. Checks only some channels each time, in proportion to the time since the last sweep.
    * What exceeds the `budget` is done in slices.
    */
-  sweep(now: number, sinceLastMs: number, budget: number): void {
-    this.#now = now;
+  sweep(sinceLastMs: number, budget: number): void {
     this.#channelsDue += Math.max(SWEEP_CHANNELS_MIN, (this.#store.channelCount * sinceLastMs) / CHECK_ALL_MS);
     this.#sweep(budget);
   }
@@ -74,18 +70,18 @@ export class Retention {
       }
       const channel = next.value;
       while (this.#isFirstExpired(channel)) {
-        this.#store.removeFirst(channel, 'age', this.#now);
-        yield REMOVE_COST;
+        this.#store.removeFirst(channel, 'age', this.#ports.slices.now);
+        yield COST.check;
       }
       // eviction may have forgotten it meanwhile
-      if (this.#store.channel(channel.name) === channel) this.#forgetIfIdle(channel, this.#now);
-      yield CHECK_COST;
+      if (this.#store.channel(channel.name) === channel) this.#forgetIfIdle(channel, this.#ports.slices.now);
+      yield COST.check;
     }
   }
 
   #isFirstExpired(channel: Channel): boolean {
     if (!this.#ports.isTimeKnown() || !this.#store.mayRemoveFirst(channel)) return false;
-    const stampMin = (this.#ports.timeAt(this.#now) - channel.limits.ageMs) * STAMPS_PER_MS; // cluster time
+    const stampMin = (this.#ports.timeAt(this.#ports.slices.now) - channel.limits.ageMs) * STAMPS_PER_MS; // cluster time
     return this.#store.entries.stampOf(channel.at(0)!) < stampMin;
   }
 

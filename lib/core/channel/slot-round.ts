@@ -2,11 +2,9 @@
  * Visits all slots: the first hundred at once, and the others in slices. One join starts several rounds within moments, so a new
  * round takes the place of one that is under way, and begins where that has come to.
  */
-import type { Slices } from '../slices.js';
+import { COST, type Slices } from '../slices.js';
 import type { SlotState } from './slot.js';
 
-/** The cost (../slices.ts) of looking at the logs and copies of a slot. */
-const SLOT_COST = 5;
 const SLOTS_AT_ONCE = 100;
 
 export class SlotRound {
@@ -34,7 +32,7 @@ export class SlotRound {
     this.#visit = visit;
     this.#count = this.#slots.length;
     this.#left = this.#count;
-    this.#advance(SLOTS_AT_ONCE * SLOT_COST);
+    this.#advance(SLOTS_AT_ONCE * COST.update);
   }
 
   *#visitAll(): Generator<number, void> {
@@ -42,7 +40,7 @@ export class SlotRound {
       this.#left--;
       this.#visit(this.#slots[this.#next]!);
       this.#next = (this.#next + 1) % this.#count;
-      yield SLOT_COST;
+      yield COST.update;
     }
   }
 }

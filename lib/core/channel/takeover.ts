@@ -6,6 +6,7 @@
  */
 import type { Slot } from '../../wire/ids.js';
 import type { HeldLog } from '../../wire/replication.js';
+import { COST } from '../slices.js';
 import { type Copies, ROLE } from './copies.js';
 import type { Delivery } from './delivery.js';
 import type { Owner } from './owner.js';
@@ -37,11 +38,8 @@ interface Unanswered {
   readonly until: number;
 }
 
-/** Costs (../slices.ts) of beginning to serve a slot, and each of its channels. */
-const SLOT_COST = 5;
-const CHANNEL_COST = 3;
 /** Enough for a few slots with waiting publishes. The rest follow in slices, because this code is usually not optimised yet. */
-const SERVE_AT_ONCE_COST = 100;
+const SERVE_AT_ONCE_BUDGET = 100;
 /**
  * An answer about thousands of slots would stop its node for tens of milliseconds. So a round is about `slots` of them. The next begins
  * after a rest of `restFactor` times as long as the answers took, or after `stepMs`. Rounds get larger if they would not reach all slots
@@ -67,7 +65,6 @@ export class Takeover {
   /** Slots whose round has ended, and that are about to be served. */
   readonly #ready = new Set<Slot>();
   readonly #serveReady: (budget: number) => void;
-  #readyAt = 0;
   readonly #awaited = new Map<Slot, Awaited[]>();
   /** Rounds that ended without all answers. */
   readonly #unanswered = new Map<number, Unanswered>();
@@ -242,8 +239,7 @@ export class Takeover {
       this.#ports.onReadable?.();
     }
     for (const number of slots) this.#ready.add(number);
-    this.#readyAt = now;
-    this.#serveReady(SERVE_AT_ONCE_COST);
+    this.#serveReady(SERVE_AT_ONCE_BUDGET);
     if (round === this.#lastStep) this.#askAt = Math.min(this.#askAt, now + (now - this.#askedAt) * ROUNDS.restFactor);
   }
 
@@ -261,7 +257,7 @@ export class Takeover {
 
   /** Returns the cost. */
   #serve(number: Slot): number {
-    const now = Math.max(this.#readyAt, this.#ports.slices.now);
+    const { now } = this.#ports.slices;
     this.#ready.delete(number);
     this.#copies.serve(number);
     const slot = this.#store.findSlot(number);
@@ -274,6 +270,6 @@ export class Takeover {
     this.#ports.onServed(number);
     this.#owner.retryQueued(number, now);
     // an empty slot costs nothing, so a node that starts alone serves at once
-    return slot === undefined ? 0 : SLOT_COST + slot.channels.length * CHANNEL_COST;
+    return slot === undefined ? 0 : COST.update * (1 + slot.channels.length);
   }
 }

@@ -3,13 +3,10 @@
  * not had its turn must be checked before it is used, because it may have missed messages.
  */
 import type { NodeId } from '../../wire/ids.js';
-import { COST_PER_SHARE } from '../slices.js';
+import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';
-
-/** The cost (../slices.ts) of checking one feed. */
-const CHECK_COST = 1;
 
 export class BrokenStreams {
   readonly #feeds: ReadonlyMap<string, Feed>;
@@ -55,7 +52,7 @@ export class BrokenStreams {
       this.#needsPass = false;
       yield* visitInSteps(this.#feeds, (feed) => {
         this.check(feed);
-        return CHECK_COST;
+        return COST.check;
       });
     }
     this.#lastBroken.clear();

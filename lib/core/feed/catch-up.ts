@@ -11,16 +11,12 @@ import {
   withoutLost,
 } from '../../wire/position.js';
 import type { ReadRequest, ReadResult } from '../history/local-reads.js';
-import type { Work } from '../slices.js';
+import { COST, type Work } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
-
-/** Costs (../slices.ts) of opening a feed or of letting one reader continue, and of each entry that it gets. */
-export const READER_COST = 10;
-const ENTRY_COST = 2;
 
 export interface FeedControl {
   /** Calls `continueAll` for the feed again in a moment. */
@@ -47,27 +43,27 @@ export class ReaderCatchUp {
   }
 
   /** The feed has got its source. */
-  onEstablished(feed: Feed, now: number): void {
+  onEstablished(feed: Feed): void {
     this.#starts.delete(feed);
-    this.continueAll(feed, now);
+    this.continueAll(feed);
     if (this.#continuing.has(feed)) this.#starts.set(feed, this.#knowsHead(feed) ? new Map(feed.cursor) : 'unknown');
   }
 
-  continueAll(feed: Feed, now: number): void {
+  continueAll(feed: Feed): void {
     if (feed.laggingReaders.size === 0) return;
     // the pass that is under way has left some readers behind already, so another must follow
     if (this.#continuing.has(feed)) return this.#feeds.revisit(feed);
     this.#continuing.add(feed);
-    this.#ports.slices.start(this.#continueInSteps(feed, now));
+    this.#ports.slices.start(this.#continueInSteps(feed));
   }
 
-  *#continueInSteps(feed: Feed, now: number): Work {
+  *#continueInSteps(feed: Feed): Work {
     try {
       yield* visitInSteps(feed.laggingReaders, (reader) => {
         const before = this.#entriesSent;
         this.#keepStart(feed, reader);
-        this.continue(feed, reader, Math.max(now, this.#ports.slices.now));
-        return READER_COST + ENTRY_COST * (this.#entriesSent - before);
+        this.continue(feed, reader, this.#ports.slices.now);
+        return COST.channel + COST.item * (this.#entriesSent - before);
       });
     } finally {
       this.#continuing.delete(feed);

@@ -4,7 +4,7 @@
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import type { Slices } from '../slices.js';
+import { COST, type Slices } from '../slices.js';
 
 export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
@@ -13,9 +13,6 @@ const WAITING_MAX = 100_000;
 /** A takeover has its own timeout. A request that waits for a planned table or for missing entries is refused after this time. */
 const WAIT_MS = 500;
 const RECHECK_MS = 100;
-/** Costs (../slices.ts) of finding that a slot or a request still waits, and of starting a stream. */
-const WAITING_COST = 0.2;
-const STREAM_COST = 15;
 /** Up to this many streams start at once when their channels become readable. The others follow in slices. */
 const STREAMS_AT_ONCE = 8;
 
@@ -46,7 +43,6 @@ export class EarlyInterests {
   #size = 0;
   #hasChanged = false;
   #recheckAt = 0;
-  #calledAt = 0;
   readonly #release: (budget: number) => void;
   readonly #releaseFirst: (budget: number) => void;
 
@@ -92,19 +88,14 @@ export class EarlyInterests {
   tick(now: number): void {
     if (now < this.#recheckAt) return;
     this.#recheckAt = now + RECHECK_MS;
-    this.recheck(now);
+    this.recheck();
   }
 
   /** Call it when this node has lost slots, or has got further with taking some over. */
-  recheck(now: number): void {
-    this.#calledAt = now;
+  recheck(): void {
     this.#hasChanged = true;
-    if (this.#busy.size > 0) this.#releaseFirst(STREAMS_AT_ONCE * STREAM_COST);
-    if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * STREAM_COST);
-  }
-
-  get #now(): number {
-    return Math.max(this.#calledAt, this.#ports.slices.now);
+    if (this.#busy.size > 0) this.#releaseFirst(STREAMS_AT_ONCE * COST.send);
+    if (this.#waiting.size > 0) this.#release(STREAMS_AT_ONCE * COST.send);
   }
 
   *#releaseAll(): Generator<number, void> {
@@ -114,7 +105,7 @@ export class EarlyInterests {
         yield* this.#releaseSlot(slot);
         if (ofSlot.size === 0) this.#waiting.delete(slot);
         // a request may have come before the table that gave this node the slot
-        else this.#ports.hurry(slot, this.#now);
+        else this.#ports.hurry(slot, this.#ports.slices.now);
       }
     }
   }
@@ -134,17 +125,17 @@ export class EarlyInterests {
   *#releaseSlot(slot: Slot): Generator<number, void> {
     for (const waiting of this.#waiting.get(slot)?.values() ?? []) {
       if (this.#ports.isTakingOver(slot)) break;
-      yield this.#releaseIfDue(slot, waiting, this.#now);
+      yield this.#releaseIfDue(slot, waiting, this.#ports.slices.now);
     }
-    yield WAITING_COST;
+    yield COST.glance;
   }
 
   /** Returns the cost. */
   #releaseIfDue(slot: Slot, { from, interest, since }: Waiting, now: number): number {
-    if (this.#isEarly(slot, interest, now - since)) return WAITING_COST;
+    if (this.#isEarly(slot, interest, now - since)) return COST.glance;
     this.onDrop(from, interest.channel);
     this.#ports.handle(from, interest, now);
-    return STREAM_COST;
+    return COST.send;
   }
 
   #isEarly(slot: Slot, { channel }: Interest, waitedMs: number): boolean {

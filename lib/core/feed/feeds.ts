@@ -12,21 +12,16 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { FanOut } from '../audience.js';
 import { RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
-import { COST_PER_SHARE } from '../slices.js';
+import { COST, COST_PER_SHARE } from '../slices.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 import { BrokenStreams } from './broken-streams.js';
-import { READER_COST, ReaderCatchUp } from './catch-up.js';
+import { ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
 import { MovedFeeds } from './moved-feeds.js';
 import type { FeedPorts } from './ports.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
-
-/** The cost (../slices.ts) of finding that a feed still has to wait. */
-const WAITING_COST = 0.2;
-/** The cost of renewing or checking a lease. */
-export const LEASE_COST = 1;
 
 type FeedMessage = Extract<
   RoutingMessage,
@@ -46,8 +41,6 @@ export class Feeds {
   #idsForgottenAt = 0;
   #lastIdSeed = 0;
   #lastStreamId = 0;
-  /** The latest time that a caller has passed, for work that continues in slices. */
-  #calledAt = 0;
   readonly #fanOut: FanOut;
   readonly #catchUp: ReaderCatchUp;
   readonly #moved: MovedFeeds;
@@ -81,7 +74,7 @@ export class Feeds {
 
   /** Starts to serve the reader from `reader.after`. */
   attach(reader: FeedReader, now: number): void {
-    let feed = this.#checked(reader.channel, now);
+    let feed = this.#checked(reader.channel);
     if (feed === undefined) {
       feed = new Feed(reader.channel, this.#ports.slotOf(reader.channel), this.#fanOut);
       this.#feeds.set(reader.channel, feed);
@@ -128,7 +121,7 @@ export class Feeds {
   /** Renews the leases of all streams from other nodes. */
   renewLeases(): Generator<number, void> {
     return renewInSteps<Feed, { channel: string; streamId: number }>(this.#feeds.values(), {
-      cost: LEASE_COST,
+      cost: COST.check,
       visit: ({ channel, upstream }, add) => {
         if (upstream.kind === 'remote') add(upstream.node, { channel, streamId: upstream.streamId });
       },
@@ -139,12 +132,12 @@ export class Feeds {
   // notifications from this node's own channels
 
   /** Committed entries of a channel that this node owns. */
-  onEntries(channel: string, entries: readonly Entry[], now: number): void {
+  onEntries(channel: string, entries: readonly Entry[]): void {
     const feed = this.#feeds.get(channel);
     if (feed === undefined || feed.upstream.kind !== 'local') return;
     for (let i = 0; i < entries.length; i++) feed.deliver(entries[i]!);
     feed.endBatch();
-    this.#catchUp.continueAll(feed, now);
+    this.#catchUp.continueAll(feed);
   }
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
@@ -167,7 +160,7 @@ export class Feeds {
   /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
   onReceived(channel: string, now: number): void {
     if (this.#queue.size + this.#toRevisit.size === 0 && !this.#moved.isChecking && !this.#broken.isChecking) return;
-    const feed = this.#checked(channel, now);
+    const feed = this.#checked(channel);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
     if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
@@ -181,31 +174,28 @@ export class Feeds {
 
   // changes of the table and of peers
 
-  beforeTable(now: number): void {
-    this.#calledAt = now;
+  beforeTable(): void {
     this.#moved.finish();
   }
 
   /** Feeds whose channel has another owner now give up their source. They find the new one from the next `tick` on. */
-  onTable(now: number): void {
-    this.#calledAt = now;
+  onTable(): void {
     this.#moved.onTable(this.#feeds);
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
-  onPeerReset(peer: NodeId, now: number): void {
-    this.#calledAt = now;
+  onPeerReset(peer: NodeId): void {
     this.#broken.onPeerReset(peer);
   }
 
   onMessage(from: NodeId, m: FeedMessage, now: number): void {
     const feed = this.#feeds.get(m.channel);
     if (feed === undefined) return;
-    this.#checkLink(feed, now);
+    this.#checkLink(feed);
     const { upstream } = feed;
     if (upstream.kind !== 'requested' && upstream.kind !== 'remote') return;
     if (upstream.node !== from || upstream.streamId !== m.streamId) return;
-    if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(now);
+    if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued();
     switch (m.type) {
       case 'feed-start':
         if (feed.liveReaders.size === 0) this.#restartFrom(feed, parsePosition(m.position));
@@ -214,7 +204,7 @@ export class Feeds {
         feed.lastOwner = from;
         // live readers continue from their position, and the entries that follow it say whether the channel begins again
         if (m.hasEnded || feed.liveReaders.size === 0) feed.hasEnded = m.hasEnded === true;
-        this.#catchUp.onEstablished(feed, now);
+        this.#catchUp.onEstablished(feed);
         return;
       case 'feed-entries':
         // only the count shows whether entries were lost: their `s` have holes anyway, as a log has entries of many channels
@@ -243,7 +233,6 @@ export class Feeds {
 
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
-    this.#calledAt = now;
     // after `idTtlMs`, a new message may have the id of one that retention has removed
     if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs / 2) {
       // this node was suspended, so the latest ids are too old as well
@@ -257,11 +246,11 @@ export class Feeds {
       if (feed.upstream.kind === 'requested') this.#toRevisit.add(feed);
     }
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
-    this.#openQueued(now);
+    this.#openQueued();
   }
 
   get #now(): number {
-    return Math.max(this.#calledAt, this.#ports.slices.now);
+    return this.#ports.slices.now;
   }
 
   *#revisitInSteps(): Generator<number, void> {
@@ -270,20 +259,20 @@ export class Feeds {
 
   /** Returns the cost. */
   #revisit(feed: Feed, now: number): number {
-    this.#checkLink(feed, now);
+    this.#checkLink(feed);
     if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) return 0;
     const { upstream } = feed;
     const readers = feed.laggingReaders.size;
-    if (feed.isEstablished) this.#catchUp.continueAll(feed, now);
+    if (feed.isEstablished) this.#catchUp.continueAll(feed);
     else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
       this.#openOrQueue(feed, now);
     else if (upstream.kind === 'requested' && isOverdue(upstream, now)) this.#retryLater(feed, now, upstream.backoffMs);
     else {
       if (upstream.kind === 'none') this.#toRevisit.add(feed);
-      return WAITING_COST;
+      return COST.glance;
     }
     // the rest of the readers continue in slices of their own
-    return READER_COST + Math.min(READER_COST * readers, COST_PER_SHARE);
+    return COST.channel + Math.min(COST.channel * readers, COST_PER_SHARE);
   }
 
   #deliver(feed: Feed, entry: Entry): void {
@@ -305,9 +294,8 @@ export class Feeds {
 
   // finding the source
 
-  #checkLink(feed: Feed, now: number): void {
+  #checkLink(feed: Feed): void {
     if (!this.#broken.isChecking) return;
-    this.#calledAt = now;
     this.#broken.check(feed);
   }
 
@@ -320,12 +308,11 @@ export class Feeds {
   }
 
   /** The channel's feed, after it has left a source that no longer owns the channel, or whose link has broken. */
-  #checked(channel: string, now: number): Feed | undefined {
+  #checked(channel: string): Feed | undefined {
     const feed = this.#feeds.get(channel);
     if (feed === undefined) return undefined;
-    this.#checkLink(feed, now);
+    this.#checkLink(feed);
     if (!this.#moved.isChecking) return feed;
-    this.#calledAt = now;
     this.#moved.check(feed);
     return this.#feeds.get(channel);
   }
@@ -351,8 +338,7 @@ export class Feeds {
     return liveReaders.first.every((reader) => reader.isClient);
   }
 
-  #openQueued(now: number): void {
-    this.#calledAt = now;
+  #openQueued(): void {
     if (this.#queue.size > 0) this.#openDue(COST_PER_SHARE);
   }
 
@@ -360,7 +346,7 @@ export class Feeds {
     for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
       this.#open(feed, this.#now);
       if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
-      yield READER_COST;
+      yield COST.channel;
     }
   }
 
@@ -388,7 +374,7 @@ export class Feeds {
     feed.restartLive(() => void this.#toRevisit.add(feed));
     this.#restartFrom(feed, this.#ports.head(feed.channel));
     feed.hasEnded = this.#ports.hasEnded(feed.channel);
-    this.#catchUp.onEstablished(feed, now);
+    this.#catchUp.onEstablished(feed);
     if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
   }
 

@@ -2,14 +2,13 @@
  * Finds the feeds whose channel has another owner after a change of the table: among a few feeds at once, and among many in slices.
  * A feed that has not had its turn is like one on a node that has yet to get the table. It misses no stored message.
  */
+
+import { COST } from '../slices.js';
 import type { Feed } from './feed.js';
 import type { FeedPorts } from './ports.js';
 
 const FEEDS_AT_ONCE = 200;
 const FEEDS_PER_STEP = 32;
-/** Costs (../slices.ts) of such a step, and of each feed in it that leaves its source. */
-const STEP_COST = 10;
-const LEAVING_COST = 5;
 
 export interface MovedFeedsControl {
   /** Ends the feed's stream. The feed looks for its new source with `revisit`, or in the next tick. */
@@ -55,8 +54,8 @@ export class MovedFeeds {
 
   *#checkInSteps(): Generator<number, void> {
     while (this.isChecking) {
-      for (const feed of this.#checkNext(FEEDS_PER_STEP)) yield LEAVING_COST + this.#feeds.revisit(feed);
-      yield STEP_COST;
+      for (const feed of this.#checkNext(FEEDS_PER_STEP)) yield COST.update + this.#feeds.revisit(feed);
+      yield COST.channel;
     }
   }
 

@@ -7,9 +7,10 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import { COST } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
 import type { Interest } from './early-interests.js';
-import { type Feeds, LEASE_COST } from './feeds.js';
+import type { Feeds } from './feeds.js';
 import type { FeedPorts } from './ports.js';
 import { FeedReader } from './reader.js';
 
@@ -19,9 +20,6 @@ export const LEASE = {
   /** A lease that was not renewed for this long ends. */
   endsMs: 30_000,
 } as const;
-
-/** The cost (../slices.ts) of ending one stream. */
-const DETACH_COST = 3;
 
 /** The streams on one link, by channel. */
 interface LinkStreams {
@@ -178,7 +176,7 @@ export class PeerReaders {
   tick(now: number): void {
     if (now < this.#checkAt) return;
     this.#checkAt = now + LEASE.renewMs;
-    this.#checkLeases(100 * LEASE_COST);
+    this.#checkLeases(100 * COST.check);
   }
 
   *#renewAndExpire(now: number): Generator<number, void> {
@@ -186,7 +184,7 @@ export class PeerReaders {
     for (const { readers } of this.#links.values()) {
       for (const reader of [...readers.values()]) {
         if (now > reader.renewedAt + LEASE.endsMs) this.detach(reader);
-        yield LEASE_COST;
+        yield COST.check;
       }
     }
   }
@@ -194,7 +192,7 @@ export class PeerReaders {
   *#detachAll({ readers }: LinkStreams): Generator<number, void> {
     for (const reader of readers.values()) {
       this.detach(reader);
-      yield DETACH_COST;
+      yield COST.update;
     }
   }
 

@@ -1,13 +1,12 @@
 /** Lists and counts the readers of a channel, in steps that `Slices` can run. */
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
+import { COST } from '../slices.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
 import { toPresentMember } from './roster-view.js';
 import type { ClientReader, NodeReaders, PresenceResult } from './types.js';
 
-/** Of looking at one reader or name, in the unit of `Slices`. */
-const NAME_COST = 1;
 const NO_LIMITS = { listed: Number.POSITIVE_INFINITY, named: Number.POSITIVE_INFINITY };
 
 /** Leaves out other nodes, the app itself, and polls that do not wait. */
@@ -30,7 +29,7 @@ export function* describeReaders(
   const byUser = new Map<string, ClientReader[]>();
   let anonymous = 0;
   for (const reader of connected) {
-    yield NAME_COST;
+    yield COST.check;
     if (!isVisibleClient(reader)) continue;
     const { user } = reader.session;
     const sameUser = byUser.get(user);
@@ -43,7 +42,7 @@ export function* describeReaders(
   const polling = new Map(betweenPolls.map(({ member }) => [member.user, member]));
   for (const user of polling.keys()) if (!byUser.has(user)) byUser.set(user, []);
   for (const [user, ofUser] of byUser) {
-    yield NAME_COST;
+    yield COST.check;
     if (users.length < listed) users.push(ofUser.length > 0 ? states.describe(user, ofUser) : polling.get(user)!);
     else if (users.length + others.length < named) others.push(user);
   }
@@ -60,11 +59,11 @@ export function* combineReaders(nodes: readonly NodeReaders[]): Generator<number
     for (const member of node.users) {
       const known = byName.get(member.user);
       if (known === undefined || known === null || known.stateAt < member.stateAt) byName.set(member.user, member);
-      yield NAME_COST;
+      yield COST.check;
     }
     for (const user of node.others) {
       if (!byName.has(user)) byName.set(user, null);
-      yield NAME_COST;
+      yield COST.check;
     }
     unnamed += node.unnamed;
     anonymous += node.anonymous;
@@ -87,7 +86,7 @@ function* firstInOrder(names: Iterable<string>, count: number): Generator<number
       first.sort().length = count;
       last = first.at(-1);
     }
-    yield isFull ? count * NAME_COST : NAME_COST;
+    yield isFull ? count * COST.check : COST.check;
   }
   return first.sort().slice(0, count);
 }

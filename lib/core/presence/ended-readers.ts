@@ -6,8 +6,8 @@
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
+import { COST } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
-import { CHECK_COST } from './times.js';
 
 /** Users and channels together, so that mass leaving takes little memory. Beyond it, a poll only counts if `track` finds it open. */
 export const ENDED_READERS_MAX = 20_000;
@@ -59,7 +59,7 @@ export class EndedReaders {
 
   expire(now: number): Iterable<number, void> {
     return visitInSteps(entriesOf(this.#channels), ([channel, users]) => {
-      const cost = CHECK_COST * (1 + users.size);
+      const cost = COST.check * (1 + users.size);
       for (const [user, { goneAt }] of users) if (now >= goneAt) this.delete(channel, user);
       return cost;
     });

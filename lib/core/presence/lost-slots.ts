@@ -4,8 +4,9 @@
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage } from '../../wire/presence.js';
+import { COST } from '../slices.js';
 import type { PresencePorts } from './ports.js';
-import { CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 
 export type Told = Extract<PresenceMessage, { type: 'told' }>;
 
@@ -49,7 +50,7 @@ export class LostSlots {
     this.#toGiveUp.delete(slot);
     const told = this.#ports.giveUp(slot, loss.at);
     this.#passOn(told, loss.prepared);
-    return CHECK_COST + RENEWAL_COST * told.channels.length;
+    return COST.check + COST.update * told.channels.length;
   }
 
   giveUpAll(): void {

@@ -6,13 +6,14 @@
 import type { PresentMember } from '../../wire/client.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { OCCUPANCY, type PresenceMessage } from '../../wire/presence.js';
+import { COST } from '../slices.js';
 import { EventQueue } from './event-queue.js';
 import { LostSlots, type Told } from './lost-slots.js';
 import { type ChannelListener, ObservedChannel } from './observed-channel.js';
 import type { PresencePorts } from './ports.js';
 import type { RosterReader } from './roster-view.js';
 import { SlotAnnouncements } from './slot-announcements.js';
-import { PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 import type { Snapshot } from './types.js';
 
 type Follow = Extract<PresenceMessage, { type: 'follow' }>;
@@ -238,7 +239,7 @@ export class PresenceObserver {
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
         this.#lost.giveUpIfLost(slot);
-        const checkedAt = Math.max(now, this.#ports.slices.now);
+        const checkedAt = this.#ports.slices.now;
         observed.unneededSince = this.#isNeeded(observed)
           ? Number.POSITIVE_INFINITY
           : Math.min(observed.unneededSince, checkedAt);
@@ -249,7 +250,7 @@ export class PresenceObserver {
           this.#doubts.delete(observed);
           this.#ports.unwatch(observed);
         }
-        yield RENEWAL_COST;
+        yield COST.update;
       }
       if (channels.size === 0) this.#slots.delete(slot);
       else if (this.#served.has(slot)) this.#announcements.add(slot);

@@ -83,7 +83,7 @@ export class PresenceQueries {
     if (this.#queries.size === 0) this.#retryAt = now + PRESENCE_TIMES.retryMs;
     this.#queries.set(req, query);
     this.#byChannel.set(channel, query);
-    if (peers.length === 0) return this.#finish(req, query, now);
+    if (peers.length === 0) return this.#finish(req, query);
     for (const peer of peers) this.#ports.send(peer, { type: 'readers-ask', req, channel });
   }
 
@@ -101,11 +101,11 @@ export class PresenceQueries {
     this.#ports.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
   }
 
-  onAnswer(from: NodeId, answer: ReadersAnswer, now: number): void {
+  onAnswer(from: NodeId, answer: ReadersAnswer): void {
     const query = this.#queries.get(answer.req);
     if (query === undefined || !query.waitingFor.delete(from)) return;
     query.fromPeers.push(answer);
-    if (query.waitingFor.size === 0) this.#finish(answer.req, query, now);
+    if (query.waitingFor.size === 0) this.#finish(answer.req, query);
   }
 
   /** The peer's answers may be lost, or the peer is gone. */
@@ -126,7 +126,7 @@ export class PresenceQueries {
     for (const [req, query] of [...this.#queries]) {
       const { channel, waitingFor } = query;
       for (const peer of waitingFor) if (!live.has(peer)) waitingFor.delete(peer);
-      if (waitingFor.size === 0) this.#finish(req, query, now);
+      if (waitingFor.size === 0) this.#finish(req, query);
       else if (now >= query.deadlineAt) this.#fail(req, query);
       else for (const peer of waitingFor) this.#ports.send(peer, { type: 'readers-ask', req, channel });
     }
@@ -146,16 +146,16 @@ export class PresenceQueries {
     refuse([...askers, ...lateAskers], error.toBody());
   }
 
-  #finish(req: number, query: Query, now: number): void {
+  #finish(req: number, query: Query): void {
     this.#queries.delete(req);
     const size = query.fromPeers.reduce((sum, { users, others }) => sum + users.length + others.length, 0);
-    this.#run(this.#answerAskers(query, now), size + query.ownReaders.connected.length);
+    this.#run(this.#answerAskers(query), size + query.ownReaders.connected.length);
   }
 
-  *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query, startedAt: number): Work {
+  *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query): Work {
     const own = yield* describeReaders(ownReaders, this.#states);
     const value = yield* combineReaders([own, ...fromPeers]);
-    const now = Math.max(startedAt, this.#ports.slices.now);
+    const { now } = this.#ports.slices;
     const readers = value.count + value.anonymous;
     const isShared = readers > LIMITS.presenceListedMax;
     const { sharedPerReaderMs, sharedMaxMs } = PRESENCE_TIMES;

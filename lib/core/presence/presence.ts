@@ -7,7 +7,7 @@ import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
 import { Deque } from '../memory/deque.js';
-import { COST_PER_SHARE } from '../slices.js';
+import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import { EndedReaders } from './ended-readers.js';
 import type { EventQueue } from './event-queue.js';
@@ -20,7 +20,7 @@ import { ReaderStates } from './reader-states.js';
 import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
-import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, USER_COST } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 import type { ClientReader, Ending, PresenceEvent, PresenceResult, Snapshot, UserPresence } from './types.js';
 
 export class ChannelPresence {
@@ -46,9 +46,7 @@ export class ChannelPresence {
   #rostersSentAfter = 0;
   #isSendingDue = false;
   readonly #report: (budget: number) => void;
-  /** The latest time that a caller has passed, for work that continues in slices. */
-  #calledAt = 0;
-  readonly #now = (): number => Math.max(this.#calledAt, this.#ports.slices.now);
+  readonly #now = (): number => this.#ports.slices.now;
   readonly #renew: (budget: number) => void;
   #lastVersion = 0;
   readonly #nextVersion = (): number => ++this.#lastVersion;
@@ -110,7 +108,7 @@ export class ChannelPresence {
   /** In the backlog, because the end of an earlier link with that node may still wait there, and would end its watch. */
   #sendRosters(to: NodeId, channels: readonly string[], now: number): void {
     const items = channels.map((channel) => ({ channel, version: '' }));
-    this.#addToBacklog(this.#handleLater(to, { type: 'watch', items }, CHANNEL_COST * items.length), now);
+    this.#addToBacklog(this.#handleLater(to, { type: 'watch', items }, COST.channel * items.length), now);
     this.#rostersSentAfter = this.#backlog.added;
   }
 
@@ -132,7 +130,7 @@ export class ChannelPresence {
     const remove = (): void => this.#remove(reader, local, (from) => from.remove(reader));
     // the user may be in another node's report that waits in the backlog
     if (local?.tracker === this.#ports.self && !this.#backlog.isEmpty)
-      this.#addToBacklog(oneStep(remove, USER_COST), this.#now(), 0);
+      this.#addToBacklog(oneStep(remove, COST.item), this.#now(), 0);
     else remove();
   }
 
@@ -213,7 +211,6 @@ export class ChannelPresence {
   }
 
   #addToBacklog(steps: Iterable<number, void>, now: number, budget = COST_PER_SHARE): void {
-    this.#calledAt = now;
     this.#backlog.add(steps, now, budget);
   }
 
@@ -242,7 +239,7 @@ export class ChannelPresence {
   *#askSelf(channels: Iterable<string>): Generator<number, void> {
     for (const channel of channels) {
       this.#views.askIfUnanswered(channel, this.#now());
-      yield CHANNEL_COST;
+      yield COST.channel;
     }
   }
 
@@ -290,7 +287,7 @@ export class ChannelPresence {
     yield* visitInSteps({ size: this.#ports.channelCount(), values: this.#ports.channelsRead }, (channel) => {
       // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
       this.#observeIfServed(channel, true, this.#now());
-      return CHECK_COST;
+      return COST.check;
     });
   }
 
@@ -321,7 +318,6 @@ export class ChannelPresence {
     }
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
-      this.#calledAt = now;
       this.#report(COST_PER_SHARE);
       if (!this.#isSendingDue) {
         this.#isSendingDue = true;
@@ -346,7 +342,7 @@ export class ChannelPresence {
     if (!local.isPending) this.#toReport.delete(local);
     this.#finishLater(local);
     this.#handleToSelf(this.#now());
-    return (local.isPending ? CHECK_COST : CHANNEL_COST) + USER_COST * users;
+    return (local.isPending ? COST.check : COST.channel) + COST.item * users;
   }
 
   #finishLater(local: LocalReaders): void {
@@ -373,11 +369,11 @@ export class ChannelPresence {
   *#renewAll(now: number): Generator<number, void> {
     for (const steps of [this.#observer?.renew(now) ?? [], this.#views.renew(), this.#rosters.renew(now)]) {
       for (const cost of steps) {
-        this.#handleToSelf(Math.max(now, this.#ports.slices.now));
+        this.#handleToSelf(this.#ports.slices.now);
         yield cost;
       }
     }
-    this.#handleToSelf(Math.max(now, this.#ports.slices.now));
+    this.#handleToSelf(this.#ports.slices.now);
     for (const [channel, local] of this.#localReaders) {
       if (now < local.trackedUntil) continue;
       this.#localReaders.delete(channel);
@@ -412,7 +408,7 @@ export class ChannelPresence {
         this.#ports.hurryFeed(m.channel, now);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
-        return this.#queries.onAnswer(from, m, now);
+        return this.#queries.onAnswer(from, m);
       default:
         m satisfies never;
     }
@@ -455,5 +451,5 @@ function* oneStep(act: () => void, cost: number): Generator<number, void> {
 function costOf(m: PresenceMessage): number {
   const channels = 'items' in m ? m.items.length : 'channels' in m ? m.channels.length : 0;
   const users = 'users' in m ? (m.users?.length ?? 0) : 0;
-  return CHANNEL_COST * Math.max(1, channels) + USER_COST * users;
+  return COST.channel * Math.max(1, channels) + COST.item * users;
 }

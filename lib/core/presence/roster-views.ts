@@ -3,11 +3,12 @@ import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
 import type { FanOut } from '../audience.js';
 import { renewInSteps } from '../renewals.js';
+import { COST } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
-import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 
 type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
 
@@ -77,9 +78,9 @@ export class RosterViews {
   askNewOwners(now: () => number): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       view.hasMoved = this.#hasMoved(view);
-      if (!view.hasMoved || this.#onlyFollows(view)) return CHECK_COST;
+      if (!view.hasMoved || this.#onlyFollows(view)) return COST.check;
       this.#ask(view, now());
-      return CHANNEL_COST;
+      return COST.channel;
     });
   }
 
@@ -98,16 +99,16 @@ export class RosterViews {
   /** Repeats the requests that were unanswered for too long at `dueAt`. The waits double, because the owner may just be busy. */
   askAgain(dueAt: number, now: () => number): Iterable<number, void> {
     return visitInSteps(entriesOf(this.#unanswered), ([view, request]) => {
-      if (dueAt < request.askAgainAt) return CHECK_COST;
+      if (dueAt < request.askAgainAt) return COST.check;
       this.#ask(view, now(), Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
-      return CHANNEL_COST;
+      return COST.channel;
     });
   }
 
   /** Repeats the requests to the owners, and deletes views that have been unused since the last call. */
   renew(): Generator<number, void> {
     return renewInSteps<RosterView, WatchedChannel>(this.#views.values(), {
-      cost: RENEWAL_COST,
+      cost: COST.update,
       visit: (view, add) => {
         const owner = this.#ownerOf(view);
         if (this.#unused.delete(view)) {

@@ -6,9 +6,9 @@
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Slices, type Work } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
-import { CHECK_COST, PRESENCE_TIMES } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
 
 export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers-changed' }>;
@@ -168,10 +168,10 @@ export class Roster {
     const isOutdated = (report: UserReport): boolean => report.node === node && report.epoch < epoch;
     this.#sweeps++;
     yield* visitInSteps(entriesOf(this.#users), ([user, rosterUser]) => {
-      if (!rosterUser.reports.some(isOutdated)) return CHECK_COST;
+      if (!rosterUser.reports.some(isOutdated)) return COST.check;
       rosterUser.reports = withoutNode(rosterUser.reports, node);
       onRemoved(user);
-      return CHECK_COST;
+      return COST.check;
     });
     this.#sweeps--;
   }

@@ -3,11 +3,11 @@ import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
 import { FEED_TIMES } from '../feed/times.js';
 import { renewInSteps } from '../renewals.js';
-import { COST_PER_SHARE } from '../slices.js';
+import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { PresencePorts } from './ports.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
-import { CHANNEL_COST, CHECK_COST, PRESENCE_TIMES, RENEWAL_COST } from './times.js';
+import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
 
 export class Rosters {
@@ -98,7 +98,7 @@ export class Rosters {
   onPeerReset(peer: NodeId, now: number): Iterable<number, void> {
     return visitInSteps(this.#rosters, (roster) => {
       if (roster.onNodeLost(peer, now)) this.#pending.add(roster);
-      return CHECK_COST;
+      return COST.check;
     });
   }
 
@@ -123,15 +123,15 @@ export class Rosters {
     this.#mayHaveLost = false;
     yield* visitInSteps(this.#rosters, (roster) => {
       if (!this.#ports.serves(this.#ports.slotOf(roster.channel))) this.#delete(roster);
-      return CHECK_COST;
+      return COST.check;
     });
   }
 
   sendDue(now: number): Iterable<number, void> {
     return visitInSteps(this.#pending, (roster) => {
-      if (roster.sendDue(now)) return CHECK_COST;
+      if (roster.sendDue(now)) return COST.check;
       this.#pending.delete(roster);
-      return CHANNEL_COST;
+      return COST.channel;
     });
   }
 
@@ -140,7 +140,7 @@ export class Rosters {
     // a lease must not expire while its renewal waits in the backlog
     const handledAt = this.#rosterPorts.handledUpTo(now);
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
-      cost: RENEWAL_COST,
+      cost: COST.update,
       visit: (roster, add) => {
         for (const [node, until] of roster.watchers) if (handledAt >= until) roster.watchers.delete(node);
         if (roster.watchers.size === 0 && now >= roster.neededUntil) return this.#delete(roster);

@@ -33,10 +33,3 @@ export const PRESENCE_TIMES = {
   /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
   announcePerUserMs: 0.05,
 } as const;
-
-/** Costs (../slices.ts) for one channel: of finding that it needs nothing, of repeating its request, and of anything else. */
-export const CHECK_COST = 1;
-export const RENEWAL_COST = 4;
-export const CHANNEL_COST = 10;
-/** The cost of one user in a report or a roster. */
-export const USER_COST = 2;

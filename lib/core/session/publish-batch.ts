@@ -4,7 +4,7 @@ import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkId } from '../../wire/names.js';
 import { taggedFieldsOf } from '../../wire/tagged-fields.js';
 import { publishForbidden } from '../access/refusal-reason.js';
-import type { Work } from '../slices.js';
+import { COST, type Work } from '../slices.js';
 import type { AppendRequest, AppendResult } from '../types.js';
 import { checkMayEnd, senderOf } from './grants.js';
 import type { Grants } from './types.js';
@@ -21,10 +21,6 @@ export interface BatchPorts {
   onAnswered(outcomes: readonly PublishOutcome[]): void;
 }
 
-/** Costs (../slices.ts) of a message that follows one of the same channel, and of any other, whose channel may be new. */
-const SAME_CHANNEL_COST = 2;
-const OTHER_CHANNEL_COST = 20;
-
 /** All at once, because the next frame of a connection must not overtake this one. */
 export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
   const batch = new Batch(items.length, ports);
@@ -35,7 +31,7 @@ export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, n
 export function* publishInSteps(items: readonly PublishItem[], ports: BatchPorts, now: () => number): Work {
   const batch = new Batch(items.length, ports);
   for (let i = 0; i < items.length; i++) {
-    if (i > 0) yield items[i]!.channel === items[i - 1]!.channel ? SAME_CHANNEL_COST : OTHER_CHANNEL_COST;
+    if (i > 0) yield items[i]!.channel === items[i - 1]!.channel ? COST.item : COST.send;
     batch.publish(i, items[i]!, now());
   }
 }

@@ -10,7 +10,7 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodePorts } from '../api.js';
 import type { Home } from '../directory.js';
 import type { Random } from '../random.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Slices, type Work } from '../slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
 import { Shares } from './shares.js';
@@ -30,10 +30,6 @@ export const MOVE_TIMES = {
    */
   unevenMs: 1_000,
 } as const;
-
-/** Costs (../slices.ts) of finding the home of one session, and of writing it a `move`. */
-const SCAN_COST = 2;
-const MOVE_COST = 25;
 
 /**
  * Connections wait in the kernel while a node is too busy to accept them, and health checks wait behind them. So if the node was
@@ -117,7 +113,7 @@ export class SessionMoves {
 
   *#sendMoves(to: NodeId, count: number, spreadMs: number, now: number): Work {
     const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : TIMEOUTS.moveMs;
-    for (let sent = 0; sent < count; yield MOVE_COST) {
+    for (let sent = 0; sent < count; yield COST.send) {
       const queue = this.#queued.get(to);
       if (queue === undefined) return;
       const { url, sessions } = queue;
@@ -198,7 +194,7 @@ export class SessionMoves {
     const shares = balance.shares(isLeaving);
     let surplus = givesSurplus ? shares.surplus : 0;
     for (const session of this.#ports.sessions()) {
-      yield SCAN_COST;
+      yield COST.item;
       if (session.state !== 'open' || !session.movable || session.mustRelay) continue;
       // any node serves a client that only publishes equally well, so it stays until this node leaves
       if (session.homeChannel === '' && !(session.hasPublished && isLeaving)) continue;

@@ -19,6 +19,7 @@ import { historyAnswer } from '../history/history-answer.js';
 import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
+import type { Slices } from '../slices.js';
 import type { AppendRequest, Entry, Gap } from '../types.js';
 import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
@@ -33,6 +34,7 @@ export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
 /** What a session calls in the rest of the core. */
 export interface SessionPorts {
+  readonly slices: Pick<Slices, 'now' | 'setTime'>;
   readonly feeds: Feeds;
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
@@ -187,6 +189,7 @@ export class Session {
   /** `pollsAgain`: the session was that of a long-poll, whose client gets its answer. */
   onClosed(now: number, pollsAgain = false): void {
     if (this.state === 'closed') return;
+    this.#ports.slices.setTime(now);
     const ending = pollsAgain ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
     this.state = 'closed';
     for (const reader of this.readers()) {
@@ -223,6 +226,7 @@ export class Session {
     // if the client's queue is full, it is about to be disconnected, but its last frame may ask for a thousand more histories
     if (this.state === 'closed' || this.sink.full === true) return;
     if (this.state === 'waiting') return this.#sessions.keepForLater(this, message);
+    this.#ports.slices.setTime(now);
     try {
       if (this.#closeWhenAnswered !== null) throw plainError('draining');
       this.#handle(message, now);

@@ -8,7 +8,7 @@ import { CLOSE } from '../../wire/errors.js';
 import { hash32 } from '../../wire/slot.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import { closeIfRevoked } from '../access/enforcement.js';
-import type { Slices, Work } from '../slices.js';
+import { COST, type Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import { FairQueue } from './fair-queue.js';
 import { Session, type SessionHost, type SessionPorts, SessionReader } from './session.js';
@@ -39,8 +39,6 @@ export const SESSION_TIMES = {
 
 /** Number of messages that a client may send before its session is admitted. */
 const WAITING_MESSAGES_MAX = 256;
-/** Of closing one session, in the unit of `Slices`. */
-const CLOSE_COST = 30;
 /** Smaller changes of `spreadMs` are not worth a message. */
 const SPREAD_SLACK_MS = 50;
 
@@ -92,10 +90,10 @@ export class Sessions implements SessionHost {
   }
 
   /** Closes the sessions that this node has now, because it leaves. */
-  *closeAll(slices: Pick<Slices, 'now'>): Work {
+  *closeAll(): Work {
     for (const session of [...this.admitted]) {
-      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', slices.now);
-      yield CLOSE_COST;
+      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', this.ports.slices.now);
+      yield COST.send;
     }
   }
 
