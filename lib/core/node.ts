@@ -11,6 +11,7 @@ import type { Generation, NodeId, Slot } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
 import { decodeFrame } from '../wire/peer-frame.js';
 import { ROUTING_FROM } from '../wire/routing.js';
+import type { Question } from '../wire/surveys.js';
 import type { Permissions } from './access/permissions.js';
 import type { RevocationRequest, Revocations } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
@@ -32,6 +33,7 @@ import type { Session } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
 import type { Slices } from './slices.js';
+import type { SurveyResult } from './surveys.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './types.js';
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */
@@ -172,6 +174,7 @@ export class Core {
     this.#parts.queries.tick(now);
     this.#parts.presence.tick(now);
     this.#parts.revocationSpread.tick(now);
+    this.#parts.surveys.tick(now);
     this.sessions.tick(now);
     this.#parts.balance.tick(now);
     this.#parts.sessionMoves.tick(now);
@@ -195,10 +198,10 @@ export class Core {
   /** Answers all calls that still wait, as if their deadlines had passed, and refuses later ones. The state is then `left`. */
   stop(): void {
     this.#isStopped = true;
-    const { channels, publishRouter, queries, presence, revocationSpread } = this.#parts;
+    const { channels, publishRouter, queries, presence, revocationSpread, surveys } = this.#parts;
     channels.expirePublishes();
     publishRouter.expireAll();
-    for (const part of [queries, revocationSpread]) part.tick(Number.POSITIVE_INFINITY);
+    for (const part of [queries, revocationSpread, surveys]) part.tick(Number.POSITIVE_INFINITY);
     presence.expireQueries();
     this.slices.stop();
   }
@@ -239,6 +242,7 @@ export class Core {
     this.#inbox.onPeerReset(peer, now);
     this.channels.onPeerUp(peer, generation, now, wire);
     this.#parts.network.onLinkUp(peer, wire, now);
+    this.#parts.surveys.onLinkUp(peer, wire);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
@@ -371,6 +375,13 @@ export class Core {
     this.#afterCall();
   }
 
+  /** Asks all nodes. `answer` is called when all have answered, or with an error. */
+  survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.surveys.ask(question, answer, now);
+    this.#afterCall();
+  }
+
   /** The home of anonymous readers of the channel. For the home of a user, pass `@<user>`. `self`: it is this node. */
   homeOf(channel: string): Home {
     return this.#parts.directory.homeOf(channel);
@@ -427,6 +438,7 @@ export class Core {
       this.#parts.queries.nextWakeAt(),
       this.#parts.presence.nextWakeAt(),
       this.#parts.revocationSpread.nextWakeAt(),
+      this.#parts.surveys.nextWakeAt(),
       this.sessions.nextWakeAt(now),
       this.#parts.balance.nextWakeAt(),
       this.#parts.sessionMoves.nextWakeAt(),
@@ -467,7 +479,10 @@ export class Core {
     this.channels.setTable(table, live, now, machines);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered
-    for (const id of this.#live) if (!live.some((m) => m.id === id)) this.#inbox.onPeerGone(id, now);
+    for (const id of this.#live.filter((id) => !live.some((m) => m.id === id))) {
+      this.#inbox.onPeerGone(id, now);
+      this.#parts.surveys.onPeerGone(id);
+    }
     this.#live = members.map((m) => m.id);
     this.#storeMembers(this.#parts.lifecycle.state);
     if (table.iteration === previousIteration) return;

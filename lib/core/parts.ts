@@ -1,6 +1,6 @@
 /** Creates the parts of a node and connects them. The core (node.ts) passes them inputs and the time. */
 import { withTime } from '../wire/entry-bytes.js';
-import type { Slot } from '../wire/ids.js';
+import type { NodeId, Slot } from '../wire/ids.js';
 import { LIMITS } from '../wire/limits.js';
 import { encodeMembership } from '../wire/membership.js';
 import { encodePresence } from '../wire/presence.js';
@@ -8,6 +8,7 @@ import { encodeReplication } from '../wire/replication.js';
 import { encodeRevocations } from '../wire/revocations.js';
 import type { RoutingMessage } from '../wire/routing.js';
 import { slotOf } from '../wire/slot.js';
+import { encodeSurvey } from '../wire/surveys.js';
 import { Enforcement } from './access/enforcement.js';
 import { Permissions } from './access/permissions.js';
 import { Revocations } from './access/revocations.js';
@@ -42,10 +43,11 @@ import { ClientBalance } from './session/balance.js';
 import { SessionMoves } from './session/session-moves.js';
 import { Sessions, type SessionsPorts } from './session/sessions.js';
 import { Slices } from './slices.js';
+import { Surveys } from './surveys.js';
 import type { TableParameters } from './table/types.js';
 
 /** Rough sizes of messages and their items, to limit the size of frames. */
-const ROUGH_BYTES = { message: 64, replication: 256, revocation: 100, user: 64 } as const;
+const ROUGH_BYTES = { message: 64, replication: 256, revocation: 100, user: 64, channel: 256 } as const;
 
 export interface CoreOptions {
   readonly membership: Omit<MembershipOptions, 'state' | 'savedMembership' | 'meetsAll'>;
@@ -110,6 +112,7 @@ export class Parts {
   readonly balance: ClientBalance;
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
+  readonly surveys: Surveys;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
 
@@ -163,6 +166,7 @@ export class Parts {
     this.balance = this.#createBalance();
     this.sessions = new Sessions(this.#sessionsPorts(), options.sessionsPerSecond);
     this.sessionMoves = this.#createMoves();
+    this.surveys = this.#createSurveys();
     this.queries = this.#createQueries(feedPorts);
     this.lifecycle = this.#createLifecycle(isFirstNode);
     this.reachability = new Reachability(this, (peer, url) => ports.onUnreachable?.(peer, url));
@@ -226,6 +230,7 @@ export class Parts {
       onTransition: (id, from, to, record, because) => {
         ports.onEvent({ type: 'member', id, from, to, because });
         if (id !== options.id) this.memberMemory.onTransition(record, to, this.lifecycle.state === 'draining');
+        if (to === 'forgotten') this.surveys.forget(id);
         if (to === 'forgotten') this.network.forget(id);
         else this.network.onMemberRelease(id, record.version);
         if (from === undefined) this.network.onNewMember(id);
@@ -370,6 +375,27 @@ export class Parts {
     });
   }
 
+  #livePeers(): NodeId[] {
+    const others = this.membership.members().filter((m) => m.id !== this.#options.membership.id);
+    return others.filter(isLive).map((m) => m.id);
+  }
+
+  #createSurveys(): Surveys {
+    return new Surveys({
+      self: this.#options.membership.id,
+      slices: this.slices,
+      feeds: this.feeds,
+      sessions: this.sessions,
+      hasJoined: () => this.lifecycle.hasJoined,
+      peers: () => this.#livePeers(),
+      send: (to, message) => {
+        const items = message.type === 'survey-answer' ? message.channels.length : 0;
+        const notice = message.type === 'notify-transports' ? message.notice.length : 0;
+        this.network.send(to, encodeSurvey(message), ROUGH_BYTES.message + ROUGH_BYTES.channel * items + notice);
+      },
+    });
+  }
+
   #createSpread(): RevocationSpread {
     const { slices, permissions } = this;
     const sockets = () => this.#ports.openSockets?.() ?? new Set<never>();
@@ -381,10 +407,7 @@ export class Parts {
         const bytes = ROUGH_BYTES.message + ROUGH_BYTES.revocation * items;
         this.network.sendToAnyNode(to, '', encodeRevocations(message), bytes);
       },
-      peers: () => {
-        const others = this.membership.members().filter((m) => m.id !== this.#options.membership.id);
-        return others.filter(isLive).map((m) => m.id);
-      },
+      peers: () => this.#livePeers(),
       linked: () => this.network.linked,
       apply: (revocations) => {
         enforcement.enforce(revocations);

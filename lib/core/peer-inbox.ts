@@ -5,6 +5,7 @@ import { decodePresence, PRESENCE_FROM } from '../wire/presence.js';
 import { decodeReplication, REPLICATION_FROM, type ReplicationMessage } from '../wire/replication.js';
 import { decodeRevocations, REVOCATIONS_FROM } from '../wire/revocations.js';
 import { decodeRouting, type EncodedMessage, ROUTING_FROM, type RoutingMessage } from '../wire/routing.js';
+import { decodeSurvey, SURVEYS_FROM } from '../wire/surveys.js';
 import type { Parts } from './parts.js';
 
 export class PeerInbox {
@@ -19,6 +20,7 @@ export class PeerInbox {
     const number = message[0] as number;
     if (number < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (number < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
+    if (number >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
     if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message), now);
     if (number >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
     this.#onRouting(from, decodeRouting(message), now);

@@ -2,10 +2,12 @@
 import { setImmediate } from 'node:timers/promises';
 import type { HistoryResult, ResultCallback } from '../core/api.js';
 import type { PresenceResult } from '../core/presence/types.js';
+import type { SurveyResult } from '../core/surveys.js';
 import type { After } from '../wire/client.js';
 import { type Entry, shownFieldsOf } from '../wire/entry.js';
 import { HalodError } from '../wire/errors.js';
 import type { Presence } from '../wire/queries.js';
+import type { Question } from '../wire/surveys.js';
 import { areInDebt, type Quota } from './limits/quota.js';
 import type { NodeContext } from './node-context.js';
 
@@ -64,6 +66,11 @@ export async function readPresence(context: NodeContext, channel: string): Promi
     context.core.presence(channel, answer, context.now()),
   );
   return { users: members.map(({ user }) => user), count, members, anonymous };
+}
+
+/** Asks all nodes about their clients. @throws HalodError */
+export function survey(context: NodeContext, question: Question): Promise<SurveyResult> {
+  return query(context, (answer) => context.core.survey(question, answer, context.now()));
 }
 
 function query<T>(context: NodeContext, ask: (answer: ResultCallback<T>) => void): Promise<T> {

@@ -11,6 +11,7 @@ import { encodePresence } from '../../lib/wire/presence.js';
 import { encodeReplication } from '../../lib/wire/replication.js';
 import { encodeRevocations } from '../../lib/wire/revocations.js';
 import { encodeRouting } from '../../lib/wire/routing.js';
+import { encodeSurvey } from '../../lib/wire/surveys.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { TestCluster, type TestNode } from './cluster.js';
 import { frameOf, mutateFrame } from './mutations.js';
@@ -51,6 +52,10 @@ function rareFrames(target: NodeId): Uint8Array[] {
     encodeRevocations({ type: 'revocations-merged', req: 1 }),
     encodeRevocations({ type: 'revocations-digest', digest: 7 }),
     encodePresence({ type: 'unwatch', channel: 'room:1' }),
+    encodeSurvey({ type: 'list-channels', req: 1, match: 'room:*' }),
+    encodeSurvey({ type: 'unsubscribe-user', req: 1, user: 'bob', channel: 'room:1' }),
+    encodeSurvey({ type: 'notify-transports', req: 1, user: 'bob', notice: 'a' }),
+    encodeSurvey({ type: 'survey-answer', req: 1, channels: [['room:1', 2]] }),
   ].map((message) => frameOf('', '', [message]));
 }
 

@@ -222,6 +222,16 @@ export class Session {
     }
   }
 
+  /** Ends the subscription with an error, or for '' all of them, except that to the user's own channel. */
+  unsubscribeByApp(which: string): void {
+    for (const channel of [...(this.#readers?.keys() ?? [])]) {
+      if (which !== '' && channel !== which) continue;
+      this.#endSubscription(channel);
+      const error = new HalodError('forbidden', 'unsubscribed by the application');
+      this.send({ type: 'error', channel, error: error.toBody() });
+    }
+  }
+
   onMessage(message: ClientMessage, now: number): void {
     // if the client's queue is full, it is about to be disconnected, but its last frame may ask for a thousand more histories
     if (this.state === 'closed' || this.sink.full === true) return;

@@ -47,6 +47,8 @@ export interface SessionSink {
   charge?(messages: number): void;
   /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */
   refresh?(): void;
+  /** Gets a text that the app has sent to the connections of this user (../surveys.ts). If it throws, the sender's link is closed. */
+  onAppRequest?(text: string): void;
   /** Handles an error while a session that had to wait is admitted, or in its first messages. If absent, it is thrown. */
   onUnexpectedError?(error: unknown): void;
   /** Closes the connection after everything that was sent before. */
