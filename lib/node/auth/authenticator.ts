@@ -8,6 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
 import type { Permissions } from '../../core/access/permissions.js';
+import type { ClientAccess } from '../../core/access/revocations.js';
 import { ALL_GRANTS, APP_GRANTS } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkUser } from '../../wire/names.js';
@@ -102,6 +103,14 @@ export class Authenticator {
       return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client }));
     // a new field after a spread takes a slow path in V8, and gives each object a class of its own
     return this.#checkRevoked({ firstConnectedAt, ...identified });
+  }
+
+  /** The access that a new token gives a connected client. It does not change what the app has decided. @throws HalodError */
+  async renew({ user, grants, firstConnectedAt }: ClientAccess, token: string): Promise<Access> {
+    const access = await this.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 });
+    if (access.user !== user) throw new HalodError('forbidden', 'the token is for another user');
+    const { decisions } = grants;
+    return { ...access, firstConnectedAt, grants: { ...access.grants, ...(decisions && { decisions }) } };
   }
 
   #checkRevoked(access: Access): Access {

@@ -4,25 +4,25 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { type ServerOptions, WebSocketServer } from 'ws';
-import { SUBPROTOCOLS, type Subprotocol } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH, PEER_SUBPROTOCOL } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
+import { HALOD_DOOR } from '../doors/halod.js';
+import type { ClientConnection } from '../gate/connection.js';
 import type { PeerLinks } from '../links/peer-links.js';
 import { addressOf } from '../links/unproven-links.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { ClientSocket } from '../transports/client-socket.js';
-import type { UpgradeRequest } from '../transports/upgrade-request.js';
-import { WebSocketConnection } from '../transports/websocket.js';
+import type { WebSocketDoor } from '../transports/websocket.js';
 import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals.js';
 import { type FastPathRequests, LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
-import { afterFrom, channelsFrom, credentialsFrom, isSet, readTarget, type Target } from './request.js';
+import { readTarget } from './request.js';
 import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
 import { Router, type Scope } from './router.js';
 import type { SocketKeeper } from './sockets.js';
-import { checkNotDraining, checkServing } from './subscribe.js';
+import { checkServing } from './subscribe.js';
 
 /** How many a WebSocket may buffer: each needs extra memory, however small it is. */
 const FRAGMENTS_MAX = 256;
@@ -54,7 +54,8 @@ export class HttpEndpoint {
   readonly lastAnswers: LastAnswers;
   readonly #pipelining = new Pipelining();
   readonly #ports: EndpointPorts;
-  readonly #clientSockets: WebSocketServer;
+  /** By path. */
+  readonly #doors = new Map<string, { readonly door: WebSocketDoor; readonly server: WebSocketServer }>();
   readonly #peerSockets: WebSocketServer;
   /** null until the node knows its address. */
   #parts: EndpointParts | null = null;
@@ -64,17 +65,23 @@ export class HttpEndpoint {
   constructor(ports: EndpointPorts) {
     this.#ports = ports;
     this.lastAnswers = new LastAnswers(ports.fastPath);
-    this.#clientSockets = createWebSocketServer({
-      maxPayload: LIMITS.clientFrameBytesMax,
-      WebSocket: ClientSocket,
-      autoPong: false,
-      handleProtocols: (offered) => chooseSubprotocol(offered) ?? false,
-    });
+    this.open(HALOD_DOOR);
     this.#peerSockets = createWebSocketServer({
       // raised once the link is up
       maxPayload: NEW_LINK_PAYLOAD_MAX,
       handleProtocols: (offered) => (offered.has(PEER_SUBPROTOCOL) ? PEER_SUBPROTOCOL : false),
     });
+  }
+
+  /** Accepts WebSockets at the door's path. */
+  open(door: WebSocketDoor): void {
+    const server = createWebSocketServer({
+      maxPayload: LIMITS.clientFrameBytesMax,
+      WebSocket: ClientSocket,
+      autoPong: false,
+      handleProtocols: (offered) => chooseSubprotocol(offered, door),
+    });
+    this.#doors.set(door.path, { door, server });
   }
 
   /** @throws Error if files that are to be served cannot be read */
@@ -166,7 +173,8 @@ export class HttpEndpoint {
       return;
     }
     const name = target.path.startsWith(SOCKET_PATH) ? target.path.slice(SOCKET_PATH.length) : null;
-    if (target.path !== '/v1/ws' && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
+    const entrance = this.#doors.get(target.path);
+    if (entrance === undefined && name === null) throw new HalodError('not-found', 'WebSockets are at /v1/ws');
     if (!this.#ports.hasRoom()) throw connectionLimitError();
     context.origins.check(request);
     if (name !== null) {
@@ -176,17 +184,16 @@ export class HttpEndpoint {
       return void upgraded.catch((error: unknown) => this.#refuse(socket, error));
     }
     checkServing(context);
-    checkNotDraining(context);
-    const upgrade = readUpgradeRequest(request, target, context);
-    checkPlace(upgrade, context);
+    const { door, server } = entrance!;
+    const connect = door.admit(request, target, context);
     const allowance = context.quotas.connect(request, 'connection');
-    let connection: WebSocketConnection | undefined;
+    let connection: ClientConnection | undefined;
     // the answer to the handshake and the first messages share one write
     socket.cork();
-    this.#clientSockets.handleUpgrade(request, socket, head, (ws) => {
+    server.handleUpgrade(request, socket, head, (ws) => {
       socket.off('error', destroy);
       rememberSocket(ws, request.socket);
-      connection = new WebSocketConnection(ws as ClientSocket, upgrade, allowance, context, this.#ports.keeper);
+      connection = connect({ ws: ws as ClientSocket, allowance, keeper: this.#ports.keeper, context });
     });
     connection?.flush();
     socket.uncork();
@@ -210,53 +217,15 @@ export function createWebSocketServer(options: ServerOptions): WebSocketServer {
 }
 
 /**
- * Refuses a client that no node could serve, without the cost of a handshake. An app may only want to publish, which a full node
- * allows. Without an API key, every client may be such an app.
- * @throws HalodError `too-many`
- */
-function checkPlace(upgrade: UpgradeRequest, { core: { balance }, authenticator, options }: NodeContext): void {
-  if (!balance.isFull || authenticator.isApiKey(upgrade.bearer)) return;
-  if (options.apiKey.length === 0 && !upgrade.isIdentified) return;
-  if (options.relay || upgrade.relay || !balance.hasRoomElsewhere) throw balance.refusal();
-}
-
-/** @throws HalodError */
-function readUpgradeRequest(request: IncomingMessage, { query }: Target, context: NodeContext): UpgradeRequest {
-  const { requiresTokens } = context.authenticator;
-  const offered = request.headers['sec-websocket-protocol'];
-  const subprotocol =
-    offered === undefined ? SUBPROTOCOLS[0] : chooseSubprotocol(new Set(offered.split(',').map((name) => name.trim())));
-  if (subprotocol === undefined) throw new HalodError('bad-request', `subprotocols are ${SUBPROTOCOLS.join(', ')}`);
-  const { bearer, token, user, clientAgeMs } = credentialsFrom(request, query);
-  const channels = channelsFrom(query);
-  // then the client need not send `connect`
-  const isIdentified = token !== '' || bearer !== '' || (!requiresTokens && (query.has('user') || channels.length > 0));
-  const after = afterFrom(query);
-  return {
-    request: context.gate.authenticates ? request : null,
-    subprotocol,
-    bearer,
-    isIdentified,
-    user,
-    token,
-    clientAgeMs,
-    relay: isSet(query, 'relay'),
-    directUrlOf: context.directUrls?.for(request),
-    after,
-    channels,
-  };
-}
-
-/**
  * The first subprotocol in the client's order that both sides know. Returns the constant, because ws would keep the client's
  * string in memory for each connection.
  */
-function chooseSubprotocol(offered: ReadonlySet<string>): Subprotocol | undefined {
+function chooseSubprotocol(offered: ReadonlySet<string>, { subprotocols }: WebSocketDoor): string | false {
   for (const name of offered) {
-    const known = SUBPROTOCOLS.find((subprotocol) => subprotocol === name);
+    const known = subprotocols.find((subprotocol) => subprotocol === name);
     if (known !== undefined) return known;
   }
-  return undefined;
+  return false;
 }
 
 /** Handles socket errors until ws takes over the socket. */

@@ -9,8 +9,9 @@ import { type PublishCall, readPublishBody } from '../../wire/codec-client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
+import { publishAs } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
-import { storePublishes } from './publish.js';
+import { answerOf } from './publish.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom } from './request.js';
 import { endWithTimeout } from './respond.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
@@ -109,7 +110,7 @@ class FastConnection {
     this.#receive(this.#arriving, chunk, context);
   };
 
-  /** Null unless the sender is an app for which there is nothing to count, to check or to ask. */
+  /** Null unless the sender is an app for which there is nothing to count or to wait for. */
   #accessOf(head: SimpleHead, { authenticator, origins, quotas, publishHook }: NodeContext): Access | null {
     const { headers } = head;
     if (headers.origin !== undefined) return null;
@@ -151,9 +152,9 @@ class FastConnection {
     if (call === null) return this.#handOver();
     this.#arriving = null;
     context.stats.httpRequests++;
-    context.stats.publishesHttp += call.items.length;
     try {
-      storePublishes(call, access, context, this.answer);
+      const { single, items } = call;
+      publishAs(access, items, context, (outcomes) => this.answer(answerOf(single, outcomes)));
     } catch (error) {
       context.stats.httpErrors++;
       this.answer(context.boundary.handleError(error));

@@ -13,6 +13,7 @@ import { checkNames } from '../../wire/nearest.js';
 import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
+import { admitRequest, allowReading, checkMayRead } from '../gate/requests.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -221,19 +222,10 @@ export class Router {
 
   /** Identifies the caller, and charges the request to its quotas. `bytes` is the size of the body. @throws HalodError */
   async #admit(call: Call, bytes = 0): Promise<Access> {
-    const { authenticator, quotas } = this.#context;
     const credentials = credentialsFrom(call.request, call.target.query);
-    const hasApiKey = authenticator.isApiKey(credentials.bearer);
-    if (hasApiKey) keepWhileAnswering(this.#keeper, call.response);
-    else await quotas.waitForTurn(call.request);
-    const addressQuotas = hasApiKey ? [] : quotas.chargeAddress(call.request, bytes);
-    let access = authenticator.authenticate(credentials, call.request);
-    if (access instanceof Promise) {
-      access = await access;
-      // tokens are checked in other threads, so hundreds of requests may continue here in the same turn
-      await quotas.waitForTurn(call.request);
-    }
-    if (!access.grants.isApp) call.quotas = [...addressQuotas, ...quotas.chargeUser(access.user, bytes)];
+    if (this.#context.authenticator.isApiKey(credentials.bearer)) keepWhileAnswering(this.#keeper, call.response);
+    const { access, quotas } = await admitRequest(call.request, credentials, bytes, this.#context);
+    call.quotas = quotas;
     return access;
   }
 
@@ -260,7 +252,7 @@ export class Router {
       if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
       throw new HalodError('unauthorized', 'publishing needs the API key');
     }
-    await publish(await readBody(request, call.quotas), access, call.quotas, response, context);
+    publish(await readBody(request, call.quotas), access, call.quotas, response, context);
   }
 
   async #subscribe(call: Call): Promise<void> {
@@ -297,7 +289,7 @@ export class Router {
     // it counts as the number of requests that these channels would take without a body
     for (const quota of call.quotas)
       quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
-    await this.#context.gate.ask(access, 'subscribe', channels);
+    await allowReading(access, channels, this.#context);
     return { request, response, target, access, channels, body, keeper: this.#keeper };
   }
 
@@ -312,17 +304,16 @@ export class Router {
     });
     const result = await readHistory(this.#context, channel, place, limit, call.quotas);
     // check again, because the client may have been kicked meanwhile
-    this.#checkChannel(call, access);
+    checkMayRead(access, channel, this.#context);
     sendJson(call.response, 200, historyJson(historyAnswer(result, (entry) => new HistoryMessage(entry))));
   }
 
   async #state(call: Call): Promise<void> {
     const access = await this.#admit(call);
-    const json = await stateJson(
-      await readState(this.#context, await this.#authorizeChannel(call, access), call.quotas),
-    );
+    const channel = await this.#authorizeChannel(call, access);
+    const json = await stateJson(await readState(this.#context, channel, call.quotas));
     // check again, because the client may have been kicked meanwhile
-    this.#checkChannel(call, access);
+    checkMayRead(access, channel, this.#context);
     sendJson(call.response, 200, json);
   }
 
@@ -407,17 +398,10 @@ export class Router {
     call.response.end(text);
   }
 
-  /** Like `#checkChannel`, but if the app decides about channels, asks it first. @throws HalodError `forbidden` */
-  async #authorizeChannel(call: Call, access: Access): Promise<string> {
-    await this.#context.gate.ask(access, 'subscribe', [channelFrom(call.rest, call.target.query)]);
-    return this.#checkChannel(call, access);
-  }
-
   /** Returns the channel of the call. @throws HalodError `forbidden` if the caller may not read it */
-  #checkChannel(call: Call, access: Access): string {
+  async #authorizeChannel(call: Call, access: Access): Promise<string> {
     const channel = channelFrom(call.rest, call.target.query);
-    const { permissions } = this.#context.core;
-    if (!permissions.maySubscribe(access, channel)) throw permissions.refuseReading(access, channel);
+    await allowReading(access, [channel], this.#context);
     return channel;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * `GET /v1/subscribe` and `GET /v1/poll`: reads the channels and the position from the request, and checks permissions. A
+ * `GET /v1/subscribe` and `GET /v1/poll`: reads the channels and the position from the request. A
  * reader that another node should serve is redirected before anything is sent.
  */
 
@@ -23,7 +23,7 @@ import { afterFrom, credentialsFrom, isSet, preferredType, type Target, wholeNum
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 import type { Subscriptions } from './subscriptions.js';
 
-/** A request for a stream or a poll, from a caller who is known. */
+/** A request for a stream or a poll, from a caller who may read its channels. */
 export interface Reader {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -54,7 +54,7 @@ export function subscribe(reader: Reader, context: NodeContext): void {
   const lastEventId = request.headers['last-event-id'];
   // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
   const after = (typeof lastEventId === 'string' && lastEventId) || (afterFrom(target.query) ?? 'now');
-  const reading = parseReadRequest(reader, after, context);
+  const reading = parseReadRequest(reader, after);
   checkServing(context);
   checkNotDraining(context);
   if (redirect(reader, context)) return;
@@ -78,7 +78,7 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
   // a poll ends when its token expires, and the next one needs a new token
   const validMs = Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
   const waitMs = Math.min(wantedMs, pollWaitMaxMs, validMs);
-  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
+  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now');
   checkServing(context);
   if (redirect(reader, context)) return null;
   const allowance = admit(reader, 'poll', context);
@@ -106,14 +106,11 @@ function admit({ response, access, keeper }: Reader, kind: 'connection' | 'poll'
   return allowance;
 }
 
-function parseReadRequest(reader: Reader, after: After, { core }: NodeContext): ReadRequest {
+function parseReadRequest(reader: Reader, after: After): ReadRequest {
   const { target, access, body } = reader;
   const channels = [...reader.channels];
   if (access.user !== '') channels.push(`@${access.user}`);
   if (channels.length === 0) throw new HalodError('bad-channel', 'a channel, a user or a token is missing');
-  for (const channel of channels) {
-    if (!core.permissions.maySubscribe(access, channel)) throw core.permissions.refuseReading(access, channel);
-  }
   const positions = new StreamPositions(channels);
   if (body !== undefined) {
     for (const [channel, start] of body.starts) if (!isStartWord(start)) positions.set(channel, start);

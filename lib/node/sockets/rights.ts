@@ -55,15 +55,12 @@ export class SocketRights {
     if (core.permissions.hasOutdatedDecisions(this.#access)) setImmediate(() => gate.refresh(this.#access, done));
   }
 
-  /** Replaces the token, which does not change what the app has decided. @throws HalodError if the token is refused */
+  /** @throws HalodError if the token is refused */
   async renew(token: string): Promise<void> {
-    const { user, grants, firstConnectedAt } = this.#access;
-    const access = await this.#context.authenticator.authenticate({ bearer: '', token, user: '', clientAgeMs: 0 });
-    if (access.user !== user) throw new HalodError('forbidden', 'the token is for another user');
-    this.#access = this.#forSockets({ ...access, firstConnectedAt }, grants.decisions);
+    this.#access = this.#forSockets(await this.#context.authenticator.renew(this.#access, token));
   }
 
-  #forSockets(access: Access, decisions: Access['grants']['decisions']): Access {
+  #forSockets(access: Access, decisions = access.grants.decisions): Access {
     const { authenticator, gate } = this.#context;
     // where tokens decide, leaving the token out must not give a client more rights
     const needsToken = authenticator.acceptsTokens && !gate.authorizes && !access.grants.isApp;

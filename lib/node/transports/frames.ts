@@ -42,6 +42,10 @@ export function isPong(frame: ClientFrame): boolean {
   return frame[0] === PONG_FRAME;
 }
 
+export function isBinaryFrame(frame: ClientFrame): boolean {
+  return frame[0] === BINARY_FRAME;
+}
+
 /** `{"id":…,"channel":…,"data":…,"position":…,"time":…}` */
 export function jsonOf(entry: Entry): string {
   return `{${fieldsOf(entry)}`;

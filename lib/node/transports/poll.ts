@@ -16,6 +16,7 @@ export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
 /** Resolves with the body of the answer. Stays pending if the client has already disconnected. @throws HalodError */
 export function poll(request: HttpPollRequest, context: NodeContext, disconnected: AbortSignal): Promise<string> {
   const { access, ...rest } = request;
+  const { user, grants, firstConnectedAt, info } = access;
   const { core, stats, pinger, boundary } = context;
   return new Promise((resolve, reject) => {
     if (disconnected.aborted) return;
@@ -23,13 +24,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
     const guard = <A extends unknown[]>(act: (...args: A) => void): ((...args: A) => void) =>
       boundary.guard(act, (refusal) => longPoll.finish(refusal.toBody()));
     const longPoll: LongPoll<string> = new LongPoll<string>(
-      {
-        ...rest,
-        user: access.user,
-        grants: access.grants,
-        firstConnectedAt: access.firstConnectedAt,
-        info: access.info,
-      },
+      { ...rest, user, grants, firstConnectedAt, info },
       {
         core: {
           permissions: core.permissions,
@@ -40,7 +35,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
         },
         now: () => context.now(),
         render: (entry) => {
-          context.unreached.onTaken(access.user, entry);
+          context.unreached.onTaken(user, entry);
           return jsonOf(entry);
         },
         requestFlush: () => context.requestFlush(),

@@ -6,18 +6,17 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { StreamPositions } from '../../core/session/stream-positions.js';
-import type { SessionSink } from '../../core/session/types.js';
 import { isStartWord } from '../../wire/after.js';
 import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
-import { CLOSE, HalodError } from '../../wire/errors.js';
+import { CLOSE, type HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
+import { ClientConnection } from '../gate/connection.js';
 import { SSE_HEADERS, SSE_START } from '../http/event-source.js';
 import { endWithTimeout } from '../http/respond.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
-import { ClientConnection } from './connection.js';
-import { frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
+import { closeCodeOf, frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
 
 export interface StreamRequest {
   readonly framing: 'sse' | 'ndjson';
@@ -47,7 +46,7 @@ const HEARTBEAT = { sse: Buffer.from(':\n\n'), ndjson: Buffer.from('\n') } as co
 /** `error` is renamed, because EventSource has its own event of that name. */
 const SSE_EVENTS: Partial<Record<ServerMessage['type'], string>> = { error: 'refused' };
 
-export class StreamConnection extends ClientConnection implements SessionSink {
+export class StreamConnection extends ClientConnection {
   readonly #response: ServerResponse;
   readonly #framing: 'sse' | 'ndjson';
   readonly #positions: StreamPositions;
@@ -57,8 +56,6 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   /** The last entry's position, if it is not in `#positions` yet. It is added when another message needs it. */
   #lastPosition: string | null = null;
   readonly #hasMismatchedPosition: boolean;
-  #hasOpened = false;
-  #closed = false;
 
   constructor(response: ServerResponse, request: StreamRequest, allowance: Allowance, context: NodeContext) {
     super(context, allowance);
@@ -79,40 +76,19 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     response.on('close', () => this.#onEnd());
     if (request.framing === 'sse') this.push(SSE_START);
     this.#open(request);
-    // charge the missed messages, which may be megabytes
-    this.allowance?.chargeWork(0, this.queuedBytes);
-    this.#hasOpened = true;
   }
 
-  entry(entry: Entry, wasMissed: boolean): void {
-    if (this.#closed || !this.takes(entry)) return;
-    this.context.stats.deliveries++;
-    const queuedBefore = this.queuedBytes;
-    try {
-      if (this.#sharesFrames) {
-        this.#lastPosition = positionOf(entry);
-        this.push(frameOf(entry, this.#framing), entry);
-      } else {
-        this.#positions.advance(entry);
-        this.#pushJson('', jsonOf(entry), entry);
-      }
-      if (wasMissed && this.#hasOpened) this.allowance?.chargeWork(0, this.queuedBytes - queuedBefore);
-    } catch (error) {
-      this.onUnexpectedError(error);
+  protected writeEntry(entry: Entry): void {
+    if (this.#sharesFrames) {
+      this.#lastPosition = positionOf(entry);
+      this.push(frameOf(entry, this.#framing), entry);
+    } else {
+      this.#positions.advance(entry);
+      this.#pushJson('', jsonOf(entry), entry);
     }
   }
 
-  send(message: ServerMessage): void {
-    if (this.#closed) return;
-    this.newestValues?.onMessage(message);
-    try {
-      this.#write(message);
-    } catch (error) {
-      this.onUnexpectedError(error);
-    }
-  }
-
-  #write(message: ServerMessage): void {
+  protected writeMessage(message: ServerMessage): void {
     this.#includeLastEntry();
     switch (message.type) {
       case 'subscribed':
@@ -150,7 +126,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   }
 
   close(code: number, reason: string): void {
-    if (this.#closed) return;
+    if (this.isClosed) return;
     this.#includeLastEntry();
     this.#pushJson('close', JSON.stringify({ type: 'close', code, reason }));
     this.flush();
@@ -164,7 +140,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   }
 
   protected sendHeartbeat(): void {
-    if (!this.#closed) this.push(HEARTBEAT[this.#framing], HEARTBEAT);
+    if (!this.isClosed) this.push(HEARTBEAT[this.#framing], HEARTBEAT);
   }
 
   onPingTimeout(): void {
@@ -172,28 +148,27 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   }
 
   terminate(): void {
-    this.#closed = true;
+    this.isClosed = true;
     this.#response.destroy();
   }
 
   shutDown(): void {
-    this.close(CLOSE.draining, 'this node is stopping');
-    // later, because `endSession` calls the core, which may still be running
-    setImmediate(() => this.endSession());
+    this.end(CLOSE.draining, 'this node is stopping');
   }
 
-  onTokenExpiry(isWarning: boolean): void {
-    if (this.#closed) return;
-    const error = new HalodError('unauthorized', 'the token has expired or is no longer accepted');
-    // the client should open another stream with a new token
-    if (isWarning) return this.send({ type: 'error', error: error.toBody() });
-    this.close(CLOSE.unauthorized, error.message);
-    setImmediate(() => this.endSession());
+  protected closeWith(error: HalodError): void {
+    this.end(closeCodeOf(error), error.message);
+  }
+
+  override onUnexpectedError(error: unknown): void {
+    // adding this entry to the position may be what failed, and `close` would try it again
+    this.#lastPosition = null;
+    this.closeWith(this.context.boundary.handleError(error));
   }
 
   protected get socket(): Socket | null {
     const { socket } = this.#response;
-    return this.#closed || socket === null || socket.destroyed ? null : socket;
+    return this.isClosed || socket === null || socket.destroyed ? null : socket;
   }
 
   protected closeSlow(): void {
@@ -201,53 +176,30 @@ export class StreamConnection extends ClientConnection implements SessionSink {
     setImmediate(() => this.endSession());
   }
 
-  onUnexpectedError(error: unknown): void {
-    // adding this entry to the position may be what failed, and `close` would try it again
-    this.#lastPosition = null;
-    this.close(CLOSE.internal, this.context.boundary.handleError(error).message);
-    setImmediate(() => this.endSession());
-  }
-
   #endSocket(): void {
-    this.#closed = true;
+    this.isClosed = true;
     const { socket } = this.#response;
     if (socket !== null) endWithTimeout(socket);
   }
 
   #open(request: StreamRequest): void {
     const { context } = this;
-    const { user, grants, firstConnectedAt, info } = request.access;
-    const address = this.allowance?.address ?? '';
+    const { access, relay, movable } = request;
+    const { user } = access;
     const startOf = (channel: string): After => {
       if (isStartWord(request.after)) return request.starts?.get(channel) ?? request.after;
       return this.#positions.positionOf(channel) ?? 'now';
     };
-    this.user = user;
-    this.session = context.core.openSession(
-      this,
-      {
-        user,
-        address,
-        grants,
-        firstConnectedAt,
-        info,
-        relay: request.relay,
-        isPlaced: true,
-        movable: request.movable,
-        directUrlOf: context.directUrls?.for(this.#response.req),
-        ...(user === '' ? {} : { after: startOf(`@${user}`) }),
-      },
-      context.now(),
-    );
-    context.expiry.add(this, request.access);
+    const directUrlOf = context.directUrls?.for(this.#response.req);
+    const after = user === '' ? 'now' : startOf(`@${user}`);
+    const session = this.openSession(access, { relay, isPlaced: true, movable, directUrlOf, after });
     for (const channel of this.#positions.channels) {
       // every session reads its user's own channel anyway
       if (user !== '' && channel === `@${user}`) continue;
       const presence = request.presence.get(channel);
       const options = presence === undefined ? {} : { presence };
-      this.session.onMessage({ type: 'subscribe', channel, after: startOf(channel), ...options }, context.now());
+      session.onMessage({ type: 'subscribe', channel, after: startOf(channel), ...options }, context.now());
     }
-    context.requestFlush();
   }
 
   /** Also sends a gap, because messages may be missing. */
@@ -278,7 +230,7 @@ export class StreamConnection extends ClientConnection implements SessionSink {
   }
 
   #onEnd(): void {
-    this.#closed = true;
+    this.isClosed = true;
     this.context.stats.streams--;
     this.socketClosed();
   }

@@ -46,7 +46,7 @@ export function errorOf({ code, message }: { readonly code: ErrorCode; readonly 
 }
 
 /** Why a connection or a subscription ends. */
-export interface Ending {
+export interface EndReason {
   readonly code: number;
   readonly reason: string;
 }
@@ -64,9 +64,9 @@ export const DISCONNECT = {
   badRequest: { code: 3501, reason: 'bad request' },
   stale: { code: 3502, reason: 'stale' },
   forced: { code: 3503, reason: 'force disconnect' },
-} as const satisfies Record<string, Ending>;
+} as const satisfies Record<string, EndReason>;
 
-const DISCONNECT_OF: Readonly<Record<number, Ending>> = {
+const DISCONNECT_OF: Readonly<Record<number, EndReason>> = {
   [CLOSE.badFrame]: DISCONNECT.badRequest,
   [CLOSE.tooLarge]: DISCONNECT.badRequest,
   [CLOSE.unauthorized]: DISCONNECT.expired,
@@ -76,7 +76,7 @@ const DISCONNECT_OF: Readonly<Record<number, Ending>> = {
   [CLOSE.draining]: DISCONNECT.shutdown,
 };
 
-export function disconnectOf(halodCloseCode: number): Ending {
+export function disconnectOf(halodCloseCode: number): EndReason {
   return DISCONNECT_OF[halodCloseCode] ?? DISCONNECT.serverError;
 }
 
@@ -85,4 +85,4 @@ export const UNSUBSCRIBE = {
   server: { code: 2000, reason: 'server unsubscribe' },
   insufficientState: { code: 2500, reason: 'insufficient state' },
   expired: { code: 2501, reason: 'subscription expired' },
-} as const satisfies Record<string, Ending>;
+} as const satisfies Record<string, EndReason>;

@@ -1,4 +1,4 @@
-/** The messages of a WebSocket that wait for the app. It is asked about many at a time, but they take effect in their order. */
+/** The messages of a connection that wait for the app. It is asked about many at a time, but they take effect in their order. */
 import { LIMITS } from '../../wire/limits.js';
 import { Turns } from '../auth/turns.js';
 
