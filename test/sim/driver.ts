@@ -47,6 +47,7 @@ export function sweep(family: Family, options: SimOptions, print: Print): boolea
         printFailure(family, scenario, outcome, print);
         return false;
       }
+      if (outcome.violations.length > 0) printRun(family, scenario, outcome, print);
       if (options.twice && !repeats(family, scenario, outcome, print)) return false;
     }
     if (performance.now() - printedAt < PROGRESS_INTERVAL_MS) continue;

@@ -21,7 +21,7 @@ const HELP = `npm run sim -- [membership | judge | delivery | ownership | growth
   --keep 0,3,7     keep only these faults of the seed ('none': no faults)
   --profile NAME   use only this kind of random faults
   --rule NAME      look only for violations of this rule
-  --all            continue after a failing seed, and count the broken rules
+  --all            print each failing seed and continue, and count the broken rules
   --trace          print one line per event
   --twice          run each seed twice and compare the traces
   --scenarios      run scripted scenarios, each with its own checks (delivery)
