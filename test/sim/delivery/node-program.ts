@@ -156,6 +156,10 @@ export class DeliveryNodeProgram implements Program {
     this.#endTurn(now);
   }
 
+  get isReadingJournal(): boolean {
+    return this.#deferredInputs !== undefined;
+  }
+
   nextWakeAt(): number {
     if (this.#deferredInputs !== undefined) return this.#serveAt;
     return Math.min(

@@ -166,7 +166,9 @@ class JudgeRun {
     if (!this.#members.includes(host) || this.#stopped.has(host)) return;
     this.#stopped.add(host);
     const outage = this.#begin(how === 'drain' ? 'unreachable' : 'down', [host]);
-    if (how === 'drain') new NodeDoor(world, host).call((core, now) => core.drain(now));
+    // a node that still reads its journal has nothing to hand over, and ends at once
+    const program = world.hosts[host]!.process?.program as DeliveryNodeProgram | undefined;
+    if (how === 'drain' && !program?.isReadingJournal) new NodeDoor(world, host).call((core, now) => core.drain(now));
     else world.stop(host, 'kill');
     if (how === 'wipe') world.hosts[host]!.disk = new Map();
     const restart = (): void => {
