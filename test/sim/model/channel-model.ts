@@ -15,6 +15,8 @@ const FOLLOW_MS = 8_000;
 const RETURN_MS = 45_000;
 /** docs/state.md: the keys of such users come back for up to an hour. */
 const HIDDEN_MS = 3_600_000;
+/** docs/guarantees.md: a removal outranks the values that only absent nodes have for a week. */
+const TOMBSTONE_MS = 7 * 86_400_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;
 /** docs/state.md: a key takes about 500 bytes more, and its channel 600. */
@@ -45,7 +47,9 @@ export class ChannelModel {
     this.#limits = limits;
     this.#timeline = timeline;
     for (const write of all) {
-      const at = write.returnedAt + (write.outcome === 'unknown' ? LATE_MS : 0);
+      // the other side of a split may store an attempt for which the caller has not waited, and cannot know that its id is used
+      const isAbandoned = write.wasRepeated && timeline.isDivided(write.calledAt, write.returnedAt);
+      const at = write.returnedAt + (write.outcome === 'unknown' || isAbandoned ? LATE_MS : 0);
       this.#placedBy.set(write, at + (timeline.isDivided(write.calledAt, at + SKEW_MS) ? SKEW_MS : 0));
     }
     this.writes = all.filter((write) => this.mayBeStored(write));
@@ -82,7 +86,7 @@ export class ChannelModel {
 
   /** The deletion or clearing that has surely removed the write by this time. */
   deletionOf(write: Write, at: number): Write | undefined {
-    return this.follow(write, at).find((other) => deletes(other, write));
+    return this.follow(write, at).find((other) => deletes(other, write) && !this.#mayBeForgotten(other, write));
   }
 
   mayBeDeleted(write: Write, at: number): boolean {
@@ -95,9 +99,16 @@ export class ChannelModel {
 
   /** The edit or the change of its key that has surely replaced the write by this time. */
   replacementOf(write: Write, at: number): Write | undefined {
-    return this.follow(write, at).find((other) =>
-      write.key === undefined ? edits(other, write) : other.key === write.key,
-    );
+    const replaces = (other: Write) => (write.key === undefined ? edits(other, write) : other.key === write.key);
+    return this.follow(write, at).find((other) => replaces(other) && !this.#mayBeForgotten(other, write));
+  }
+
+  /** The value may be known only to nodes that come back after the others have forgotten that its key was removed. */
+  #mayBeForgotten(removal: Write, set: Write): boolean {
+    if (set.kind !== 'set' || removal.kind === 'set' || removal.kind === 'clear') return false;
+    const { calledAt, returnedAt } = removal;
+    const mayBeUnseen = set.outcome !== 'stored' || this.#timeline.isDivided(calledAt, returnedAt);
+    return mayBeUnseen && this.#timeline.hasOutageOf(TOMBSTONE_MS, calledAt, returnedAt);
   }
 
   /** Retention cannot have removed the write by this time. */
