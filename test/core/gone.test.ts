@@ -287,3 +287,24 @@ test('a full node evicts what is cleared before any message', (t) => {
   t.is(cluster.page(cluster.nodes[0]!, '').entries.length, 1);
   t.deepEqual(cluster.nodes[0]!.warnings, []);
 });
+
+test('a reader that has missed a clearing gets the gap `reset`, and one that has missed only messages gets `size`', (t) => {
+  const cluster = new KeyedCluster(1, { history: { messages: 1, bytes: 5_000, ageMs: HOUR_MS } });
+  const reasonAfter = (change: () => unknown) => {
+    const { position } = cluster.send('read') as { position: string };
+    change();
+    for (const text of ['missed', 'missed', 'kept']) cluster.send(text);
+    const { sink, session } = cluster.connect(cluster.nodes[0]!, 'ann');
+    session.onMessage({ type: 'subscribe', channel: 'room', after: position }, cluster.now);
+    cluster.run(100);
+    return sink.ofType('gap')[0]?.reason;
+  };
+  t.is(
+    reasonAfter(() => undefined),
+    'size',
+  );
+  t.is(
+    reasonAfter(() => cluster.send(null, DELETION)),
+    'reset',
+  );
+});

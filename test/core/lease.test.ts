@@ -112,3 +112,18 @@ test('a publisher that was idle for longer than nodes remember it is told so whi
   cluster.run(15_000);
   t.is(send(2), 'publisher-unknown');
 });
+
+test('a claim that its owner has removed before it hears of the winner is not confirmed to a retry', (t) => {
+  const cluster = new KeyedCluster(3, { copies: 2, history: { messages: 1, bytes: 5_000, ageMs: 3_600_000 } });
+  const owner = cluster.ownerOf('room');
+  const claim = (user: string, node: TestNode) =>
+    codeOf(cluster.set('lock', user, { ifAbsent: true, user, explicitId: 'claim' }, node));
+  cluster.isolate(owner);
+  cluster.publish(owner, 'room', 'ann', 'claim', undefined, { key: 'lock', ifAbsent: true, user: 'ann' });
+  cluster.publish(owner, 'room', 'pushes the claim out');
+  cluster.run(10_000);
+  t.is(claim('bob', cluster.live.find((node) => node !== owner)!), 'ok');
+  cluster.rejoin();
+  t.not(claim('ann', owner), 'ok');
+  t.is(cluster.state()['lock'], 'bob');
+});

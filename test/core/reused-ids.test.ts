@@ -34,7 +34,12 @@ for (const [limit, history] of Object.entries(LIMITS)) {
     cluster.run(100);
     t.deepEqual(listed(cluster, first), ['second']);
     cluster.kill(first);
-    t.deepEqual(listed(cluster, cluster.start({ channels, records })), ['second']);
+    const restarted = cluster.start({ channels, records });
+    t.deepEqual(listed(cluster, restarted), ['second']);
+    cluster.run(2 * ID_TTL_MS + 200);
+    cluster.publish(restarted, 'room', 'third', 'id');
+    cluster.run(100);
+    t.deepEqual(listed(cluster, restarted), ['second'], 'the id is still taken');
   });
 }
 

@@ -4,9 +4,11 @@
  */
 
 import type { GapReason } from '../../wire/client.js';
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId } from '../../wire/ids.js';
 import { othersIn, type Position, shortened } from '../../wire/position.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import { appended } from '../memory/appended.js';
 import type { IdIndex } from '../memory/id-index.js';
 import type { Segments } from '../memory/segments.js';
@@ -187,9 +189,14 @@ export class Channel {
     return this.#deliveredStamp;
   }
 
-  /** The reason for the most recent removal, for gap notices. */
+  /**
+   * The reason for the most recent removal, for gap notices. It is `reset` soon after a removed clearing, because a reader that has
+   * missed the clearing would otherwise drop new messages that have the ids of cleared ones.
+   */
   get removalReason(): GapReason {
-    return this.#removalReason;
+    const sinceClearingMs = (this.#removedStamp - this.#removedClearing) / STAMPS_PER_MS;
+    const followsClearing = this.#removedClearing > 0 && sinceClearingMs < TIMEOUTS.idTtlMs;
+    return followsClearing && this.#removalReason === 'size' ? 'reset' : this.#removalReason;
   }
 
   /** Entries other than the uncommitted publishes of this process may wait for delivery, so `Delivery` must check the whole channel. */

@@ -86,7 +86,8 @@ export class Channels {
     this.#updateHolders = new SlotRound(this.store.slots, ports.slices);
     this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
     this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
-    this.#delivery = new Delivery(this.store, this.copies, ports);
+    this.#retention = new Retention(this.store, ports);
+    this.#delivery = new Delivery(this.store, this.copies, this.#retention, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
       lease: this.lease,
@@ -96,7 +97,6 @@ export class Channels {
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
-    this.#retention = new Retention(this.store, ports);
     this.#eviction = new Eviction(this.store, ports);
     const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });

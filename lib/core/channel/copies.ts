@@ -200,10 +200,13 @@ export class Copies {
     const { acks, lostLogSearchMs } = this.#options;
     const waitMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
     if (this.#table === null || now - this.#changedAt < waitMs || !this.#isLinkedWithAll) return false;
+    return acks === 1 || (this.#away.length < acks && !this.mayBeSplit);
+  }
+
+  /** Enough nodes are away to commit entries, and they may still be running. */
+  get mayBeSplit(): boolean {
     const away = this.#away;
-    // where fewer than `acks` nodes may commit, one that is still running may do so on the other side of a split
-    const mayCommit = away.length >= acks || (away.length >= this.#requiredHolders && !away.every(this.#isRefusing));
-    return acks === 1 || !mayCommit;
+    return away.length >= this.#requiredHolders && !away.every(this.#isRefusing);
   }
 
   /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */

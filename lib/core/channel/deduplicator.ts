@@ -1,7 +1,9 @@
 /**
- * Recognises duplicate messages by the numbers of their publishers (see `Producer`), or by the ids that apps choose. If a message
- * was stored twice, because its publisher sent it again to another owner, history shows only the earlier entry. When a channel
- * is cleared, the ids of its messages are free again.
+ * Recognises a message that is published or stored twice: by its publisher's number (see `Producer`), or by the id that an app
+ * has chosen. A publisher that gets no answer sends its message again, perhaps to another owner, so two logs may have it. History
+ * then shows only the earlier entry, and hides the later one as a duplicate.
+ *
+ * Ids are remembered as hashes. A clearing changes the seed of its channel's hashes, which frees all earlier ids at once.
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
@@ -14,15 +16,19 @@ import { COST, type Slices, type Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
 import type { Channel } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
+import type { SlotLog } from './log.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
 
-/** See `findPublished`. */
-type Published = number | 'deleted' | 'removed' | null;
+/** Another entry with the same message: its address, or `removed` if retention has removed it. */
+export type OtherEntry = number | 'removed';
 /** Reads an entry, and erases it first if a deletion has not got to it yet. */
 type EntryAt = (channel: Channel, address: number) => EntryReader;
 type Identified = Omit<NewMessage, 'channel' | 'data'>;
 
-/** What happens to the id of a removed message: it is free at once, or stays taken for a while, on this node or also on new copies. */
+/**
+ * What happens to the id of a message that retention removes. `free`: it may be used again at once. `remember`: it stays taken for a
+ * while on this node. `pass on`: it also stays taken on copies that have missed the message.
+ */
 type RemovedId = 'free' | 'remember' | 'pass on';
 
 export class Deduplicator {
@@ -39,7 +45,7 @@ export class Deduplicator {
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
   readonly #slices: Slices;
-  /** For channels whose freed ids are still being deleted: the `clearedStamp`s with which those were hashed. */
+  /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
 
   constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt) {
@@ -62,50 +68,53 @@ export class Deduplicator {
     return this.#forgottenSeenAt;
   }
 
-  /**
-   * Records a new entry. If its message is already known from another entry, returns the address of that entry, or
-   * 'removed' if retention has removed it; otherwise null.
-   */
-  add(channel: Channel, entry: EntryReader, now: number): number | 'removed' | null {
+  // entries that are added
+
+  /** Records a new entry of the channel. Returns the other entry of its message, or null if the message is new. */
+  add(channel: Channel, entry: EntryReader, log: SlotLog, now: number): OtherEntry | null {
     let mayBeKnown = false;
-    let mayBeRemoved = false;
+    let wasRemoved = false;
     if (entry.seq > 0) {
       const producer = this.#producerOf(channel, entry, now);
       mayBeKnown = entry.seq <= producer.seq;
-      mayBeRemoved = isDuplicateOfRemoved(producer, entry.seq, entry.stamp);
+      wasRemoved = isDuplicateOfRemoved(producer, entry.seq, entry.stamp);
       if (!mayBeKnown) producer.seq = entry.seq;
     }
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) {
       const hash = hashOf(channel, entry);
-      // nodes forget removed ids at different times, so such an id proves nothing: the owner may rightly have taken it as new
       mayBeKnown ||= this.#ids.has(hash);
       this.#ids.add(hash);
     }
     if (!mayBeKnown) return null;
-    // if no entry is found and none was removed, the message is new, and only arrived after others with higher numbers
     const { user, publisher, seq } = entry;
-    const explicitId = hasId ? entry.explicitId : '';
-    const known = this.#entries.find(channel, { user, publisher, seq, explicitId });
-    if (known === undefined) return mayBeRemoved ? 'removed' : null;
-    return seq === 0 && this.#isIdUsedAgain(entry, known, channel.limits.ageMs) ? null : known;
+    const other = this.#entries.find(channel, { user, publisher, seq, explicitId: hasId ? entry.explicitId : '' });
+    // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
+    if (other === undefined) return wasRemoved ? 'removed' : null;
+    if (seq > 0 || log.isOwn) return other;
+    const hash = hashOf(channel, entry);
+    if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
+    this.#ids.addFurther(hash);
+    return null;
   }
 
   /**
-   * Whether an entry with the id of the one at `other` is a message of its own. An owner stores an id twice only if it has
-   * forgotten the first entry, and any owner has after `keptMs`, although a journal or a node that was away may still have it.
+   * Whether a received entry is a message of its own, although the entry at `other` has its id. That happens when the owner had
+   * forgotten the first message, which a journal or a node that was away may still have. Every owner has forgotten it after
+   * `keptMs`. An owner that repeats an id of its own log has forgotten it too, unless it has marked the entry as a duplicate.
    */
   #isIdUsedAgain(entry: EntryReader, other: number, keptMs: number): boolean {
-    const { log, time } = entry;
+    const { log, time, isDuplicate } = entry;
     const known = this.#entries.at(other);
-    return known.isOfLog(log) || Math.abs(known.time - time) > Math.max(keptMs, this.#idTtlMs);
+    if (known.isOfLog(log)) return !isDuplicate;
+    return Math.abs(known.time - time) > Math.max(keptMs, this.#idTtlMs);
   }
 
-  /** `known` is the result of `add` for the entry at `address`. Hides the later of the two from history. */
-  hideDuplicate(channel: Channel, address: number, stamp: number, known: number | 'removed'): void {
-    if (known === 'removed') this.#hide(channel, address);
-    else if (this.#entries.stampOf(known) > stamp) this.#hide(channel, known, address);
-    else this.#hide(channel, address, known);
+  /** Hides the later of two entries of one message from history: the new one at `address`, or the `other` that `add` has found. */
+  hideDuplicate(channel: Channel, address: number, stamp: number, other: OtherEntry): void {
+    if (other === 'removed') this.#hide(channel, address);
+    else if (this.#entries.stampOf(other) > stamp) this.#hide(channel, other, address);
+    else this.#hide(channel, address, other);
   }
 
   #hide(channel: Channel, duplicate: number, original?: number): void {
@@ -115,14 +124,20 @@ export class Deduplicator {
     channel.addDuplicate(entry, duplicate, original);
   }
 
+  // entries that retention removes
+
   onEntryRemoved(channel: Channel, entry: EntryReader, id: RemovedId, now: number): void {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
-    if (hasId) this.#markRemoved(channel, hashOf(channel, entry), id);
-    else if (this.#freeing.size > 0)
-      for (const before of this.#freeing.get(channel) ?? []) this.#free(channel, entry, before);
-    if (entry.isErased && (hasId || !entry.hasExplicitId))
-      this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
+    if (hasId) {
+      this.#markRemoved(channel, hashOf(channel, entry), id);
+    } else if (this.#freeing.size > 0) {
+      // `#deleteOldHashes` will not find this entry any more
+      for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
+    }
+    const isIdFreed = entry.hasExplicitId && !hasId;
+    // a repeat of a deleted message is refused for as long as its id is remembered
+    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
   }
 
   #markRemoved(channel: Channel, hash: number, id: RemovedId): void {
@@ -131,7 +146,7 @@ export class Deduplicator {
     if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
   }
 
-  /** The hashes of up to `count` ids of the messages that the slot has lost last, for a copy that has missed them. */
+  /** The hashes of the ids of the last `count` messages that retention has removed from the slot, for a copy that has missed them. */
   removedIdsOf(slot: Slot, count: number): readonly number[] {
     return this.#removedIds.latest(slot, count);
   }
@@ -144,20 +159,22 @@ export class Deduplicator {
     }
   }
 
+  // clearings
+
   /**
-   * Frees the ids of a channel that was just cleared. `before`: its previous `clearedStamp`. Returns the later entries that are no
-   * duplicates after all.
+   * Frees the ids of a channel that was just cleared; `before` is its previous `clearedStamp`. Entries after the clearing keep their
+   * ids, under the new seed. Returns the addresses of those that were hidden as duplicates and are now shown.
    */
   freeIds(channel: Channel, before: number): number[] {
     const stamp = channel.clearedStamp;
     const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
-      this.#free(channel, entry, before);
+      this.#deleteHash(channel, entry, before);
       if (ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
       if (entry.isDuplicate && !entry.isDeletion && this.#showIfFreed(channel, address, stamp)) shown.push(address);
     }
-    this.#slices.start(this.#freeAll(channel, before, stamp));
+    this.#slices.start(this.#deleteOldHashes(channel, before, stamp));
     return shown;
   }
 
@@ -172,23 +189,25 @@ export class Deduplicator {
     return true;
   }
 
-  /** This only reclaims memory, because the channel's ids have other hashes by now. */
-  *#freeAll(channel: Channel, before: number, stamp: number): Work {
+  /** Deletes the hashes of the cleared entries. This only reclaims memory, because no lookup uses their seed any more. */
+  *#deleteOldHashes(channel: Channel, before: number, stamp: number): Work {
     const freeing = this.#freeing.get(channel) ?? new Set();
     this.#freeing.set(channel, freeing.add(before));
     for (const address of this.#entries.between(channel, before, stamp)) {
-      this.#free(channel, this.#entries.at(address), before);
+      this.#deleteHash(channel, this.#entries.at(address), before);
       yield COST.item;
     }
     freeing.delete(before);
     if (freeing.size === 0) this.#freeing.delete(channel);
   }
 
-  #free(channel: Channel, entry: EntryReader, clearedStamp: number): void {
+  #deleteHash(channel: Channel, entry: EntryReader, clearedStamp: number): void {
     if (!entry.isDeletion && ownsId(entry, clearedStamp)) this.#ids.delete(hashOf(channel, entry, clearedStamp));
   }
 
-  /** Records an entry that is not held: retention removed all up to its stamp. Hides a held one with its id, which is later. */
+  // entries that other nodes have removed
+
+  /** An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate. */
   onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
     const { user, publisher, seq, explicitId } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
@@ -219,36 +238,46 @@ export class Deduplicator {
     this.#mayHaveDuplicates = new Set();
   }
 
+  // questions of the owner and of readers
+
   /**
-   * For the owner: what the channel has or had of a message that is being published. `deleted`: it must not come back. `removed`:
-   * retention has removed it. A number is the address of its entry. Null: it is to be stored.
+   * Finds the earlier entry of a message that is being published. Returns `deleted` if that was deleted and must not come back, and
+   * null if the message is to be stored.
    */
-  findPublished(channel: Channel, { entry, firstTriedAt }: EntryRequest, producer: Producer | undefined): Published {
+  findPublished(
+    channel: Channel,
+    request: EntryRequest,
+    producer: Producer | undefined,
+  ): OtherEntry | 'deleted' | null {
+    const { entry } = request;
     const hasKnownNumber = producer !== undefined && entry.seq <= producer.seq;
     const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
-    if (!hasKnownNumber && !hasKnownId && !channel.hasDeletions) return null;
-    const deletion = channel.deletionOf(entry.id);
-    // a retry of what was stored before a deletion gets the answer that its first attempt missed; ages are rounded to 1 ms
-    const isRetry = deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
-    if (!hasKnownNumber && !hasKnownId && !isRetry) return null;
-    const address = this.#entries.find(channel, entry, isRetry ? 0 : channel.clearedStamp);
+    // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
+    const precedesDeletion = channel.hasDeletions && wasTriedBeforeDeletion(channel, request);
+    if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
+
+    const address = this.#entries.find(channel, entry, precedesDeletion ? 0 : channel.clearedStamp);
     const wasRemoved = hasKnownId || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
-    if (!isRetry && this.#isDeleted(channel, entry, address)) return 'deleted';
+    if (!precedesDeletion && this.#isDeleted(channel, entry, address)) return 'deleted';
+
     // a new number is stored even if the id is known, so that the publisher's numbers have no hole; history hides the entry
-    return entry.seq > 0 && !hasKnownNumber ? null : (address ?? 'removed');
+    const hasNewNumber = entry.seq > 0 && !hasKnownNumber;
+    if (hasNewNumber) return null;
+    return address ?? 'removed';
   }
 
+  /** `address`: of the message's entry; undefined if retention has removed it. */
   #isDeleted(channel: Channel, entry: Entry, address: number | undefined): boolean {
     if (address !== undefined) return this.#entryAt(channel, address).isErased;
-    const isNamed = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
-    return isNamed || this.#ids.has(hashOfDeleted(channel, entry));
+    const hasOwnDeletion = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
+    return hasOwnDeletion || this.#ids.has(hashOfDeleted(channel, entry));
   }
 
-  /** Whether the entry only repeats a message for a reader. `has` says whether the reader has another entry of that message. */
+  /** Whether a reader already has the message of this entry from another entry. `has` tells which entries the reader has. */
   isRepeat(channel: Channel, address: number, has: (other: number) => boolean): boolean {
     const others = channel.otherEntriesOf(address);
-    // without others, the earlier entry of a duplicate was removed
+    // a duplicate without other entries is one whose earlier entry retention has removed
     return others.length === 0 ? this.#entries.at(address).isDuplicate : others.some(has);
   }
 
@@ -256,6 +285,8 @@ export class Deduplicator {
   #hasId(channel: Channel, message: Identified): boolean {
     return this.#ids.has(hashOf(channel, message));
   }
+
+  // producers
 
   #producerOf(channel: Channel, entry: EntryReader, now: number): Producer {
     const { latest } = channel.producers;
@@ -283,6 +314,7 @@ export class Deduplicator {
     }
   }
 
+  /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
   tick(now: number): void {
     if (now - this.#idsForgottenAt < this.#idTtlMs) return;
     // if this node was suspended, the latest ids are too old as well
@@ -295,16 +327,23 @@ export class Deduplicator {
   }
 }
 
-/** Each clearing gives the channel another seed, which also frees the ids of messages that retention has removed. */
+function wasTriedBeforeDeletion(channel: Channel, { entry, firstTriedAt }: EntryRequest): boolean {
+  const deletion = channel.deletionOf(entry.id);
+  // + 1, because the age of a request travels rounded to a millisecond
+  return deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
+}
+
+/** A deletion always has the seed 0, so that a retry of a clearing is recognised after that clearing. */
 function hashOf(channel: Channel, { user, explicitId, kind }: Identified, clearedStamp = channel.clearedStamp): number {
   return hashOfId(channel.name, user, explicitId, kind === 'deletion' ? 0 : seedOf(clearedStamp));
 }
 
+/** A second hash of a removed message, which records that it was deleted. */
 function hashOfDeleted(channel: Channel, message: Identified): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
 }
 
 function seedOf(clearedStamp: number): number {
-  // stamps within a millisecond differ by 1, and a prime keeps apart those that are whole milliseconds apart
+  // a seed has 32 bits; modulo a prime, two clearings that are a whole number of milliseconds apart still get different seeds
   return clearedStamp === 0 ? 0 : clearedStamp % 1_073_741_789;
 }

@@ -1,5 +1,6 @@
 /** Erases the data of deleted messages. A deletion is an entry too. docs/design/channels.md explains why a deleted message cannot come back. */
 import { idToDelete } from '../../wire/entry.js';
+import type { EntryReader } from '../../wire/entry-reader.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
@@ -50,7 +51,17 @@ export class Deletions {
     channel.addDeletion({ stamp, id, askedAt });
     if (id === null) return this.#clear(channel, stamp, now);
     this.#keys.onDeletion(channel.name, id, stamp);
+    this.eraseNamed(channel, id);
+  }
+
+  /** Erases the entries in the channel to which a deletion of this id applies. */
+  eraseNamed(channel: Channel, id: string): void {
     for (const other of this.#entries.candidates(channel, [id, editOf(id)])) this.#eraseIfDeleted(channel, other);
+  }
+
+  /** A later deletion names the entry's message. That deletion is in the channel, or is kept as a tombstone. */
+  isDeletedById(channel: Channel, entry: EntryReader): boolean {
+    return entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0) || this.#keys.isDeleted(entry);
   }
 
   /** The channel was cleared at this stamp, by an entry that another node has removed. 0 if it never was. */
@@ -124,7 +135,7 @@ export class Deletions {
     const entry = this.#entries.at(address);
     if (entry.isErased || entry.isDeletion) return;
     const isCleared = channel.isCleared(entry);
-    const isDeleted = isCleared || entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
+    const isDeleted = isCleared || this.isDeletedById(channel, entry);
     // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
     const others = channel.otherEntriesOf(address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;

@@ -12,6 +12,7 @@ import type { ChannelPart } from './channel-part.js';
 import type { Copies } from './copies.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
+import type { Retention } from './retention.js';
 import type { ChannelStore } from './store.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
@@ -24,6 +25,7 @@ const SHORT_CHANNEL = 8;
 export class Delivery {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #retention: Retention;
   readonly #ports: ChannelsPorts;
   /** Logs in which more entries may be committed by now. */
   #toRecheck: SlotLog[] = [];
@@ -45,9 +47,10 @@ export class Delivery {
   #gapCount = 0;
   #hedges = 0;
 
-  constructor(store: ChannelStore, copies: Copies, ports: ChannelsPorts) {
+  constructor(store: ChannelStore, copies: Copies, retention: Retention, ports: ChannelsPorts) {
     this.#store = store;
     this.#copies = copies;
+    this.#retention = retention;
     this.#ports = ports;
   }
 
@@ -165,6 +168,7 @@ export class Delivery {
   #catchUp(channel: Channel, now: number): void {
     const { entries } = this.#store;
     const hasReaders = this.#ports.hasReaders(channel.name);
+    if (this.#retention.removeLongExpired(channel, now) && !channel.isBeingTakenOver) this.addGap(channel, now);
     if (channel.length > SHORT_CHANNEL && (!hasReaders || channel.isBeingTakenOver))
       this.#skipUnread(channel, hasReaders, now);
     let isBehind = false;

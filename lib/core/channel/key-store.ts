@@ -170,14 +170,13 @@ export class KeyStore {
     if (key !== undefined) this.#keep(key, entry, entry.isErased || (!entry.isDeletion && this.isDeleted(entry)));
   }
 
-  /** An entry that another node has kept, or that is older than all in its channel. Returns whether the state has changed. */
+  /** An entry that another node has kept, or that is older than all in its channel. Returns whether it is its key's new value. */
   onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
     const key = keptNameOf(entry)!;
     if (entry.isDeletion) {
-      const count = this.#count;
       this.onDeletion(entry.channel, idToDelete(entry)!, entry.stamp);
       this.#keep(key, entry);
-      return this.#count < count;
+      return false;
     }
     this.#wasUsed = true;
     const kept = this.of(entry.channel)?.kept.get(key);

@@ -94,16 +94,17 @@ export class KeyUpkeep {
     // it is settled when the value is shown again, or removed
     if (key !== undefined && store.keys.of(channel)?.newestOf(key)?.isHidden) return;
     store.keys.disputes.delete(name);
-    const held = store.channel(channel);
-    const right =
-      key === undefined
-        ? held && newestEdit(store, held, user, replaces!)
-        : (value ?? store.valuesOf(channel, new Set([key]))[0]);
-    if (right === undefined) return;
-    const message = { ...right, ifAbsent: false, kind: undefined };
-    if (key === undefined) return this.#publish(message);
+    if (key === undefined) {
+      const held = store.channel(channel);
+      const edit = held && newestEdit(store, held, user, replaces!);
+      if (edit !== undefined) this.#publish({ ...edit, kind: undefined });
+      return;
+    }
+    // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
+    const right = value ?? store.valuesOf(channel, new Set([key]))[0];
+    const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
     const newest = store.keys.of(channel)?.newestOf(key)?.version;
-    const repeats = right.data === 'null' ? undefined : (right.repeats ?? right.id);
+    const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
     this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest)) });
   }
 

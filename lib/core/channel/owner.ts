@@ -19,7 +19,9 @@ import {
   TIMED_OUT,
 } from '../types.js';
 import type { Channel } from './channel.js';
+import type { ChannelPart } from './channel-part.js';
 import { type Copies, ROLE } from './copies.js';
+import type { OtherEntry } from './deduplicator.js';
 import type { Delivery } from './delivery.js';
 import type { Journal } from './journal.js';
 import { KEY_EXISTS, refusalOfDeletion, refusalOfEdit, refusalOfKey, refusalOfRemovedClaim } from './key-rules.js';
@@ -163,7 +165,7 @@ export class Owner {
   #judgeRepeat(
     { entry, firstTriedAt }: EntryRequest,
     channel: Channel,
-    known: number | 'removed',
+    known: OtherEntry,
   ): 'duplicate' | 'store' | AppendResult {
     const { seq, kind, key, replaces, ifAbsent } = entry;
     const goesById = seq === 0 && kind !== 'deletion';
@@ -174,18 +176,20 @@ export class Owner {
       const isPlain = (kind ?? key ?? replaces) === undefined && known !== 'removed' && !channel.hasEnded;
       return isPlain ? 'store' : MAY_BE_FREED;
     }
-    if (known !== 'removed') return this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
-    // the id of a beaten claim is freed when it is removed, but a number cannot be
-    return (seq > 0 && ifAbsent ? refusalOfRemovedClaim(this.#store, channel, entry) : null) ?? 'duplicate';
+    if (known !== 'removed') return ifAbsent && this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
+    // the claim may have been removed before the entry arrived that has beaten it
+    return (ifAbsent ? refusalOfRemovedClaim(this.#store, channel, entry) : null) ?? 'duplicate';
   }
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
-  #mayBeFreed(channel: Channel, known: number | 'removed', firstTriedAt: number): boolean {
+  #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
     if (!this.#copies.mayLackEntries) return false;
-    const { entries } = this.#store;
-    if (known === 'removed') return channel.parts.some(({ log }) => !log.isOwn);
-    const { stamp, isErased } = entries.at(known);
-    return !entries.partAt(channel, known).log.isOwn && !isErased && stamp < this.#store.stampAt(firstTriedAt);
+    // while this node has been the owner, only the other side of a split can have cleared the channel unseen
+    const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || this.#copies.mayBeSplit;
+    if (known === 'removed') return channel.parts.some(mayMissClearing);
+    const { stamp, isErased } = this.#store.entries.at(known);
+    const isEarlier = !isErased && stamp < this.#store.stampAt(firstTriedAt);
+    return isEarlier && mayMissClearing(this.#store.entries.partAt(channel, known));
   }
 
   /** A new owner has to know all values first: it cannot judge without them, and a new one must get a higher version. */
@@ -252,7 +256,7 @@ export class Owner {
       : null;
   }
 
-  #answerDuplicate(request: EntryRequest, channel: Channel, address: number | 'removed', now: number): void {
+  #answerDuplicate(request: EntryRequest, channel: Channel, address: OtherEntry, now: number): void {
     if (address === 'removed') {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());

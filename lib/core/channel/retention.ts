@@ -69,7 +69,10 @@ export class Retention {
         return;
       }
       const channel = next.value;
-      while (this.#isFirstExpired(channel)) {
+      while (
+        this.#store.mayRemoveFirst(channel) &&
+        this.#isFirstOlderThan(channel.limits.ageMs, channel, this.#ports.slices.now)
+      ) {
         this.#store.removeFirst(channel, 'age', this.#ports.slices.now);
         yield COST.check;
       }
@@ -79,10 +82,20 @@ export class Retention {
     }
   }
 
-  #isFirstExpired(channel: Channel): boolean {
-    if (!this.#ports.isTimeKnown() || !this.#store.mayRemoveFirst(channel)) return false;
-    const stampMin = (this.#ports.timeAt(this.#ports.slices.now) - channel.limits.ageMs) * STAMPS_PER_MS; // cluster time
-    return this.#store.entries.stampOf(channel.at(0)!) < stampMin;
+  /**
+   * Removes the entries that expired so long ago that their ids may be in use again, even if they are not delivered. A journal or
+   * a node that was away may bring such entries. Returns whether there were any.
+   */
+  removeLongExpired(channel: Channel, now: number): boolean {
+    const { length, limits } = channel;
+    while (this.#isFirstOlderThan(limits.ageMs + this.#store.options.idTtlMs, channel, now))
+      this.#store.removeFirst(channel, 'age', now, true);
+    return channel.length < length;
+  }
+
+  #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
+    if (channel.length === 0 || !this.#ports.isTimeKnown()) return false;
+    return this.#store.entries.stampOf(channel.at(0)!) < (this.#ports.timeAt(now) - ageMs) * STAMPS_PER_MS;
   }
 
   #forgetIfIdle(channel: Channel, now: number): void {

@@ -3,7 +3,7 @@
  * ids always match them.
  */
 import type { GapReason } from '../../wire/client.js';
-import type { Entry } from '../../wire/entry.js';
+import { type Entry, idToDelete } from '../../wire/entry.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
@@ -231,7 +231,8 @@ export class ChannelStore {
     this.skipUnseen(channel, part, entry.s, now);
     this.deletions.onDiscarded();
     this.deduplicator.onEntryLate(channel, entry, now);
-    this.addKept(entry, now);
+    if (entry.isDeletion && idToDelete(entry) === null) this.deletions.onRemovedClearing(channel, entry.stamp, now);
+    else this.addKept(entry, now);
     return null;
   }
 
@@ -248,9 +249,11 @@ export class ChannelStore {
     this.#addedBytes += entry.length;
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
     if (channel.isCleared(entry)) return;
-    const isDeleted = entry.valueStamp < (channel.deletionNaming(entry.deletedAs)?.stamp ?? 0);
-    if (this.keys.onOlder(entry, isDeleted || this.keys.isDeleted(entry), now) && channel.slot.isServed)
-      this.#ports.onGap(channel, now);
+    const valuesBefore = this.keys.count;
+    const isNewValue = this.keys.onOlder(entry, this.deletions.isDeletedById(channel, entry), now);
+    if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
+    const hasChanged = isNewValue || this.keys.count < valuesBefore;
+    if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
 
   /** Whether this node has had a value that a peer keeps, and keeps none for its key: it is still in its channel, or is gone. */
@@ -277,7 +280,7 @@ export class ChannelStore {
     const { log } = part;
     const { s, stamp, length } = entry;
     log.append(s, stamp, address);
-    const known = this.deduplicator.add(channel, entry, now);
+    const known = this.deduplicator.add(channel, entry, log, now);
     channel.insert(address, part, entry, this.entries, now);
     this.slot(entry.slot).raiseStamp(stamp);
     this.#count++;
@@ -294,7 +297,8 @@ export class ChannelStore {
     if (typeof known === 'number' && this.entries.at(known).isDuplicate && this.entries.at(known).hasTags)
       this.#disputeUnlessCleared(channel, known, now);
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
-    if (entry.isDeletion || channel.hasDeletions || channel.isCleared(entry))
+    // a value that a node has published again is older than its entry, so even a deletion that is removed may apply to it
+    if (entry.isDeletion || channel.hasDeletions || entry.valueStamp < stamp)
       this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
   }

@@ -113,6 +113,8 @@ export class RecentIds {
 /** The ids that apps chose for the messages in history, and for those that were removed recently. */
 export class KnownIds {
   readonly #held = new HashSet();
+  /** For the few ids that several messages in history have: how many have them besides the first. */
+  readonly #further = new Map<number, number>();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
 
@@ -129,12 +131,20 @@ export class KnownIds {
     this.#held.add(hash);
   }
 
+  /** One more message in history has this id, which so stays taken when the first is removed. */
+  addFurther(hash: number): void {
+    this.#further.set(hash, (this.#further.get(hash) ?? 0) + 1);
+  }
+
   delete(hash: number): void {
-    this.#held.delete(hash);
+    const further = this.#further.size === 0 ? undefined : this.#further.get(hash);
+    if (further === undefined) this.#held.delete(hash);
+    else if (further === 1) this.#further.delete(hash);
+    else this.#further.set(hash, further - 1);
   }
 
   markRemoved(hash: number): void {
-    this.#held.delete(hash);
+    this.delete(hash);
     this.#removed.add(hash);
   }
 

@@ -1,0 +1,83 @@
+/** What two sides of a split have stored, deleted and cleared fits together when they meet again. */
+import test from 'ava';
+import type { ChannelsOptions } from '../../lib/core/channel/options.js';
+import type { TestNode } from './cluster.js';
+import { codeOf, KeyedCluster } from './keyed-cluster.js';
+
+const DELETION = { kind: 'deletion' } as const;
+const keeping = (messages: number) => ({ history: { messages, bytes: 5_000, ageMs: 3_600_000 } });
+
+/** Four nodes, two on each side. The side of `here` has the owner from before the split. */
+function split(options: Partial<ChannelsOptions>) {
+  const cluster = new KeyedCluster(4, { ...options, formerHolderMs: 300_000 });
+  const here = cluster.ownerOf('room');
+  const [there, beside] = cluster.live.filter((node) => node !== here) as [TestNode, TestNode];
+  cluster.isolate(there, beside);
+  cluster.run(10_000);
+  return { cluster, here, there };
+}
+
+function historyOf(cluster: KeyedCluster): unknown[] {
+  const { entries } = cluster.page(cluster.live[0]!, '', 'room', 100);
+  return entries.filter(({ kind }) => kind === undefined).map(({ data }) => JSON.parse(data as string));
+}
+
+const isInBackups = (cluster: KeyedCluster, text: string): boolean =>
+  cluster.live.some((node) => Buffer.concat(cluster.backupOf(node)).includes(text));
+
+for (const side of ['here', 'there'] as const) {
+  const otherSide = side === 'here' ? 'there' : 'here';
+
+  test(`a clearing applies to the values ${side} although retention is already past it`, (t) => {
+    const { cluster, ...nodes } = split(keeping(1));
+    cluster.set('key', 'secret', {}, nodes[side]);
+    cluster.run(100);
+    cluster.send(null, DELETION, nodes[otherSide]);
+    cluster.run(100);
+    for (const value of [1, 2]) cluster.set('stays', value, {}, nodes[side]);
+    cluster.rejoin();
+    t.deepEqual(cluster.state(), { stays: 2 });
+    t.false(isInBackups(cluster, 'secret'));
+  });
+
+  test(`a deletion applies to a bound value that was hidden ${side} afterwards`, (t) => {
+    const { cluster, ...nodes } = split(keeping(1));
+    cluster.set('key', 'secret', { explicitId: 'value', user: 'ann', while: 'connected' }, nodes[side]);
+    cluster.run(100);
+    cluster.send('value', DELETION, nodes[otherSide]);
+    for (const text of ['pushes the deletion', 'out of the channel']) cluster.send(text, {}, nodes[otherSide]);
+    cluster.run(5_000);
+    cluster.rejoin();
+    t.false(isInBackups(cluster, 'secret'));
+  });
+
+  for (const isCleared of [true, false]) {
+    test(`an id that is repeated ${side} is ${isCleared ? 'new if the other side has' : 'known unless it has'} cleared`, (t) => {
+      const { cluster, ...nodes } = split(keeping(100));
+      cluster.send('first', { explicitId: 'id' }, nodes[side]);
+      cluster.run(100);
+      if (isCleared) cluster.send(null, DELETION, nodes[otherSide]);
+      cluster.run(100);
+      t.is(codeOf(cluster.send('second', { explicitId: 'id' }, nodes[side])), 'ok');
+      cluster.rejoin();
+      const expected = [isCleared ? 'second' : 'first'];
+      t.deepEqual(historyOf(cluster), expected);
+      cluster.kill(cluster.ownerOf('room'));
+      cluster.run(5_000);
+      t.deepEqual(historyOf(cluster), expected, 'on a copy');
+    });
+  }
+
+  test(`readers ${side} lose a value whose id the other side had used for another message`, (t) => {
+    const { cluster, ...nodes } = split(keeping(100));
+    const { sink, session } = cluster.connect(nodes[side], 'ann', { relay: true });
+    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+    cluster.send('message', { explicitId: 'id' }, nodes[otherSide]);
+    cluster.run(100);
+    cluster.set('key', 'value', { explicitId: 'id' }, nodes[side]);
+    cluster.rejoin();
+    cluster.run(3_000);
+    t.deepEqual(cluster.state(), {});
+    t.deepEqual([sink.entries[0]?.data, sink.entries.at(-1)?.data], ['value', null]);
+  });
+}
