@@ -36,6 +36,11 @@ export class Directory {
       .map((m) => m.id);
   }
 
+  /** `liveNodes` without this node. */
+  livePeers(): NodeId[] {
+    return this.liveNodes().filter((id) => id !== this.#membership.self.id);
+  }
+
   /** `liveNodes` without those that are leaving. */
   stayingNodes(): NodeId[] {
     // the state in its record, because the member's `state` is `suspect` if a leaving node is suspected

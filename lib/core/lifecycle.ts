@@ -3,13 +3,18 @@
  * copies of its slots and its clients have moved. The node announces each step itself, with a signed record.
  */
 
-import type { NodeId } from '../wire/ids.js';
 import { TIMEOUTS } from '../wire/timeouts.js';
 import type { DrainProgress, NodeState } from './api.js';
+import type { Basics } from './basics.js';
 import type { Handover, Unconfirmed } from './handover.js';
+import type { Membership } from './membership/membership.js';
+import { expectsNoOthers, leavingMembers, type SavedMembership } from './membership/memory.js';
 import { isLive, type Member } from './membership/types.js';
+import type { PeerNetwork } from './peer-network.js';
 import type { Placement } from './placement.js';
+import type { ChannelPresence } from './presence/presence.js';
 import type { SessionMoves } from './session/session-moves.js';
+import type { Sessions } from './session/sessions.js';
 
 export const LIFECYCLE_TIMES = {
   /** A joiner that has not copied everything, and has made no progress for this long, joins anyway and gets the rest later. */
@@ -26,44 +31,29 @@ export const LIFECYCLE_TIMES = {
   gossipMs: 200,
 } as const;
 
-export interface LifecyclePorts {
-  readonly self: NodeId;
-  /** This node starts the cluster, so it serves at once. */
-  readonly isFirstNode: boolean;
-  members(): readonly Member[];
-  /** True once this node knows the members of its cluster, or may start a cluster. */
-  hasSynced(now: number): boolean;
-  /** Adopts a table that is waiting for further changes of the members. */
-  hurryTable(now: number): void;
-  /** True once another node uses the same table as this node, and that table includes this node. */
-  isAdopted(): boolean;
-  /** The last attempt to connect to this peer showed that it is not at its address. */
-  isRefusing(peer: NodeId): boolean;
-  /** The next owners must be sent who is present in their channels, or the app would hear of those users again. */
-  readonly presence: {
-    readonly isPreparingNextOwners: boolean;
-    readonly hasBacklog: boolean;
-    oldestEventTime(includesFailing: boolean): number;
-  };
-  wallNow(): number;
-  /** Announces to the cluster that this node is now in this state. */
-  announce(state: 'alive' | 'draining' | 'left', now: number): void;
-  sessionCount(): number;
-  closeSessions(): void;
-  onStateChange(state: NodeState): void;
-  onDrainProgress(progress: DrainProgress): void;
-  warn(text: string): void;
+export interface LifecycleParts extends Basics {
+  readonly membership: Membership;
+  readonly network: PeerNetwork;
+  readonly placement: Placement;
+  readonly handover: Handover;
+  readonly presence: ChannelPresence;
+  readonly sessions: Sessions;
+  readonly sessionMoves: SessionMoves;
+}
+
+/** `startsAlone`: this node expects no other. `isFirstNode`: it starts the cluster, so it serves at once. */
+export function kindOfStart(seeds: readonly string[], saved: SavedMembership | null) {
+  const startsAlone = expectsNoOthers(seeds, saved);
+  // members that were stopped together with this node may hold history that it lacks
+  return { startsAlone, isFirstNode: startsAlone && leavingMembers(saved).length === 0 };
 }
 
 export class Lifecycle {
   state: NodeState = 'starting';
   /** It serves or has served, so it knows the other nodes of its cluster. */
   hasJoined = false;
-  readonly #ports: LifecyclePorts;
-  readonly #handover: Handover;
-  readonly #placement: Placement;
-  readonly #moves: SessionMoves;
-  readonly #drainTimeoutMs: number;
+  readonly #parts: LifecycleParts;
+  readonly #isFirstNode: boolean;
   /** The iteration of the table for which this node last began to fetch data. */
   #preparedFor = '';
   #prepareDeadline = Number.POSITIVE_INFINITY;
@@ -78,35 +68,26 @@ export class Lifecycle {
   #leftAt = 0;
   #wakeAt = Number.POSITIVE_INFINITY;
 
-  constructor(
-    ports: LifecyclePorts,
-    handover: Handover,
-    placement: Placement,
-    moves: SessionMoves,
-    drainTimeoutMs: number,
-  ) {
-    this.#ports = ports;
-    this.#handover = handover;
-    this.#placement = placement;
-    this.#moves = moves;
-    this.#drainTimeoutMs = drainTimeoutMs;
+  constructor(parts: LifecycleParts, isFirstNode: boolean) {
+    this.#parts = parts;
+    this.#isFirstNode = isFirstNode;
   }
 
   start(now: number): void {
     this.#wakeAt = now;
-    this.#enter(this.#ports.isFirstNode ? 'serving' : 'joining');
+    this.#enter(this.#isFirstNode ? 'serving' : 'joining');
   }
 
   drain(now: number): void {
     if (this.state === 'draining' || this.state === 'left') return;
     const isNewcomer = this.state === 'joining' && !this.#isAlive;
     this.#drainBeganAt = now;
-    this.#drainDeadline = now + (this.#others().some(isLive) ? this.#drainTimeoutMs : 0);
+    this.#drainDeadline = now + (this.#others().some(isLive) ? this.#parts.options.drainTimeoutMs : 0);
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
     this.#enter('draining');
     // a newcomer owns no slots yet, so it can leave at once
     if (isNewcomer) return this.#leave(now);
-    this.#ports.announce('draining', now);
+    this.#parts.membership.setState('draining', now);
   }
 
   nextWakeAt(): number {
@@ -124,24 +105,27 @@ export class Lifecycle {
 
   #join(now: number): void {
     this.#wakeAt = now + LIFECYCLE_TIMES.joinStepMs;
-    if (!this.#ports.hasSynced(now)) return;
+    if (!this.#parts.membership.hasSynced(now)) return;
     if (!this.#others().some(isLive)) return this.#becomeAlive(now);
-    const table = this.#placement.withSelf();
+    const table = this.#parts.placement.withSelf();
     if (table.iteration !== this.#preparedFor) {
       this.#preparedFor = table.iteration;
       this.#prepareDeadline = Math.min(this.#prepareDeadline, now + LIFECYCLE_TIMES.prepareMs);
       // other nodes hold back their answers to a node that has another table
-      this.#ports.hurryTable(now);
-      this.#handover.prepare(table, now);
+      this.#parts.membership.hurryTable(now);
+      this.#parts.handover.prepare(table, now);
     }
-    this.#handover.tick(now);
-    this.#prepareDeadline = Math.max(this.#prepareDeadline, this.#handover.progressAt + LIFECYCLE_TIMES.prepareMs);
-    const isPrepared = this.#handover.isPrepared && !this.#ports.presence.hasBacklog;
+    this.#parts.handover.tick(now);
+    this.#prepareDeadline = Math.max(
+      this.#prepareDeadline,
+      this.#parts.handover.progressAt + LIFECYCLE_TIMES.prepareMs,
+    );
+    const isPrepared = this.#parts.handover.isPrepared && !this.#parts.presence.hasBacklog;
     if (isPrepared || now >= this.#prepareDeadline) this.#becomeAlive(now);
   }
 
   #becomeAlive(now: number): void {
-    this.#ports.announce('alive', now);
+    this.#parts.membership.setState('alive', now);
     this.#isAlive = true;
     this.#adoptionDeadline = now + LIFECYCLE_TIMES.adoptionMs;
     this.#awaitAdoption(now);
@@ -150,7 +134,7 @@ export class Lifecycle {
   /** Waits until another node has this node in its table too, so that new messages get all their copies from the start. */
   #awaitAdoption(now: number): void {
     this.#wakeAt = now + LIFECYCLE_TIMES.joinStepMs;
-    if (this.#others().some(isLive) && !this.#ports.isAdopted() && now < this.#adoptionDeadline) return;
+    if (this.#others().some(isLive) && !this.#parts.core.isTableShared() && now < this.#adoptionDeadline) return;
     this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('serving');
   }
@@ -159,16 +143,18 @@ export class Lifecycle {
     this.#wakeAt = now + LIFECYCLE_TIMES.drainStepMs;
     if (this.#leftAt > 0) return this.#linger(now);
     // it takes a moment to compute who gets its slots and clients
-    const isPlanned = !this.#placement.homeTable.members.some(({ id }) => id === this.#ports.self);
+    const isPlanned = !this.#parts.placement.homeTable.members.some(({ id }) => id === this.#parts.self);
     if (!isPlanned && now < this.#drainDeadline) return;
     // this node accepts publishes until it leaves, so its newest entries never have all their copies yet
-    const unconfirmed = this.#handover.offerUnconfirmed(now);
+    const unconfirmed = this.#parts.handover.offerUnconfirmed(now);
     const mayBeCutOff = this.#mayBeCutOff();
     const isCopied = unconfirmed.oldestMs < LIFECYCLE_TIMES.recentMs || !(this.#hasSuccessor() || mayBeCutOff);
     if (mayBeCutOff && !isCopied) this.#warnOfWaiting(unconfirmed, now);
-    const areMovesDone = !this.#moves.isUnderWay(now) || this.#ports.sessionCount() === 0;
+    const areMovesDone = !this.#parts.sessionMoves.isUnderWay(now) || this.#parts.sessions.admitted.size === 0;
     this.#report(isCopied ? 'moving' : 'copying', unconfirmed);
-    if (!(isCopied && areMovesDone && !this.#ports.presence.isPreparingNextOwners) && now < this.#drainDeadline) return;
+    // the next owners must be sent who is present in their channels, or the app would hear of those users again
+    const isReady = isCopied && areMovesDone && !this.#parts.presence.isPreparingNextOwners;
+    if (!isReady && now < this.#drainDeadline) return;
     if (this.#owesEvents(now)) return;
     this.#report('leaving', unconfirmed);
     this.#leave(now);
@@ -177,10 +163,13 @@ export class Lifecycle {
   /** Whether the app is still taking the events that waited when this node was first ready to leave. It loses them with its slots. */
   #owesEvents(now: number): boolean {
     // if the app is down, the next owners of the slots send it these events, so wait only if there are none
-    const oldest = this.#ports.presence.oldestEventTime(!this.#hasSuccessor());
-    this.#owed ??= { upTo: this.#ports.wallNow(), oldest, takenAt: now };
+    const oldest = this.#parts.presence.oldestEventTime(!this.#hasSuccessor());
+    this.#owed ??= { upTo: this.#parts.ports.wallNow(), oldest, takenAt: now };
     if (oldest !== this.#owed.oldest) Object.assign(this.#owed, { oldest, takenAt: now });
-    const deadline = Math.min(this.#owed.takenAt + TIMEOUTS.appAnswerMs, this.#drainBeganAt + this.#drainTimeoutMs);
+    const deadline = Math.min(
+      this.#owed.takenAt + TIMEOUTS.appAnswerMs,
+      this.#drainBeganAt + this.#parts.options.drainTimeoutMs,
+    );
     return oldest <= this.#owed.upTo && now < deadline;
   }
 
@@ -188,26 +177,30 @@ export class Lifecycle {
     if (this.#hasWarnedOfWaiting) return;
     this.#hasWarnedOfWaiting = true;
     const seconds = Math.max(0, Math.ceil((this.#drainDeadline - now) / 1_000));
-    this.#ports.warn(`no other node answers; this node waits up to ${seconds} s to hand over ${entriesLeft} messages`);
+    this.#parts.ports.warn?.(
+      `no other node answers; this node waits up to ${seconds} s to hand over ${entriesLeft} messages`,
+    );
   }
 
   #leave(now: number): void {
-    this.#ports.closeSessions();
+    this.#parts.slices.add(this.#parts.sessions.closeAll());
     this.#leftAt = now;
-    this.#ports.announce('left', now);
+    this.#parts.membership.setState('left', now);
   }
 
   #linger(now: number): void {
     const { lingerMs, extraLingerMs } = TIMEOUTS;
     const { gossipMs } = LIFECYCLE_TIMES;
     const lingeredMs = now - this.#leftAt;
-    const unconfirmed = this.#handover.offerUnconfirmed(now);
+    const unconfirmed = this.#parts.handover.offerUnconfirmed(now);
     const { entriesLeft, oldestMs, countedAt } = unconfirmed;
     // entries written more than `gossipMs` after this node left are those of the new owners, and need not be handed over
     const isCopied = countedAt >= this.#leftAt && (entriesLeft === 0 || oldestMs < lingeredMs - gossipMs);
     if (lingeredMs < lingerMs + (!isCopied && this.#hasSuccessor() ? extraLingerMs : 0)) return;
     if (!isCopied && entriesLeft > 0)
-      this.#ports.warn(`this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`);
+      this.#parts.ports.warn?.(
+        `this node leaves with up to ${entriesLeft} messages not handed over: ${this.#whyNotCopied()}`,
+      );
     this.#wakeAt = Number.POSITIVE_INFINITY;
     this.#enter('left');
     this.#report('left', isCopied ? { slotsLeft: 0, entriesLeft: 0 } : unconfirmed);
@@ -226,23 +219,28 @@ export class Lifecycle {
   #mayBeCutOff(): boolean {
     const peers = this.#others().filter((member) => isLive(member) || member.stateSince >= this.#drainBeganAt);
     const haveAllFailed = peers.every(({ state, record }) => state === 'failed' && record.state === 'alive');
-    return haveAllFailed && peers.some(({ id }) => !this.#ports.isRefusing(id));
+    return haveAllFailed && peers.some(({ id }) => !this.#parts.network.isRefusing(id));
   }
 
   #report(
     phase: DrainProgress['phase'],
     { slotsLeft, entriesLeft }: Pick<Unconfirmed, 'slotsLeft' | 'entriesLeft'>,
   ): void {
-    this.#ports.onDrainProgress({ phase, slotsLeft, entriesLeft, sessionsLeft: this.#ports.sessionCount() });
+    this.#parts.ports.onDrainProgress({
+      phase,
+      slotsLeft,
+      entriesLeft,
+      sessionsLeft: this.#parts.sessions.admitted.size,
+    });
   }
 
   #others(): Member[] {
-    return this.#ports.members().filter((m) => m.id !== this.#ports.self);
+    return this.#parts.membership.members().filter((m) => m.id !== this.#parts.self);
   }
 
   #enter(state: NodeState): void {
     this.state = state;
     this.hasJoined ||= state === 'serving';
-    this.#ports.onStateChange(state);
+    this.#parts.core.stateChanged(state);
   }
 }

@@ -12,27 +12,21 @@ import { encodeMembership } from '../wire/membership.js';
 import { decodeFrame } from '../wire/peer-frame.js';
 import { ROUTING_FROM } from '../wire/routing.js';
 import type { Question } from '../wire/surveys.js';
-import type { Permissions } from './access/permissions.js';
 import type { RevocationRequest, Revocations } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
 import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback } from './api.js';
-import type { Channels } from './channel/channels.js';
+import type { CoreCallbacks, CoreOptions } from './basics.js';
 import type { Restored } from './channel/ports.js';
 import type { Home } from './directory.js';
 import { Contradiction, InvariantBroken, JournalError } from './errors.js';
-import type { Handover } from './handover.js';
 import type { HistoryQueries } from './history/history-queries.js';
-import type { Membership } from './membership/membership.js';
 import { countMachines, type DialFailure, isLive, type LinkDownReason } from './membership/types.js';
-import { type CoreOptions, Parts } from './parts.js';
+import { Parts } from './parts.js';
 import { PeerInbox } from './peer-inbox.js';
-import type { Placement } from './placement.js';
 import type { EventQueue } from './presence/event-queue.js';
 import type { PresenceResult } from './presence/types.js';
 import type { Session } from './session/session.js';
-import type { Sessions } from './session/sessions.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
-import type { Slices } from './slices.js';
 import type { SurveyResult } from './surveys.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './types.js';
 
@@ -43,7 +37,17 @@ const STARTING = refusal('starting', 'this node waits for the other nodes of its
 export class Core {
   readonly id: NodeId;
   readonly generation: Generation;
-  readonly #options: CoreOptions;
+  readonly membership: Parts['membership'];
+  readonly placement: Parts['placement'];
+  readonly channels: Parts['channels'];
+  readonly slices: Parts['slices'];
+  readonly handover: Parts['handover'];
+  readonly sessions: Parts['sessions'];
+  readonly sessionMoves: Parts['sessionMoves'];
+  readonly balance: Parts['balance'];
+  readonly permissions: Parts['permissions'];
+  /** For storing them, and for restoring them before `start`. New ones go through `revoke`. */
+  readonly revocations: Pick<Revocations, 'all' | 'merge'>;
   readonly #ports: NodePorts;
   readonly #parts: Parts;
   readonly #inbox: PeerInbox;
@@ -68,12 +72,11 @@ export class Core {
   readonly #idPrefix: string;
 
   constructor(options: CoreOptions, ports: NodePorts) {
-    this.#options = options;
     this.#ports = ports;
     this.id = options.membership.id;
     this.generation = options.membership.generation;
     this.#idPrefix = ports.random.name(9);
-    this.#parts = new Parts(options, ports, {
+    const parts = new Parts(options, ports, {
       viewChanged: () => {
         this.#viewChanged = true;
       },
@@ -90,55 +93,32 @@ export class Core {
       },
       isTableShared: () =>
         this.#sharedIteration === this.placement.table.iteration && this.placement.listsAsLive(this.id),
+      onTransition: (id, from, to, record, because) => {
+        ports.onEvent({ type: 'member', id, from, to, because });
+        if (id === this.id) return;
+        parts.memberMemory.onTransition(record, to, parts.lifecycle.state === 'draining');
+        parts.network.onTransition(id, from, to, record.version);
+      },
+      loadMessage: (now) => this.#loadMessage(now),
       newId: () => this.newId(),
       requestFlush: () => this.#requestFlush(),
     });
-    this.#inbox = new PeerInbox(this.#parts);
+    this.#parts = parts;
+    this.#inbox = new PeerInbox(parts);
+    this.membership = parts.membership;
+    this.placement = parts.placement;
+    this.channels = parts.channels;
+    this.slices = parts.slices;
+    this.handover = parts.handover;
+    this.sessions = parts.sessions;
+    this.sessionMoves = parts.sessionMoves;
+    this.balance = parts.balance;
+    this.permissions = parts.permissions;
+    this.revocations = parts.revocations;
   }
 
   get state(): NodeState {
     return this.#isStopped ? 'left' : this.#parts.lifecycle.state;
-  }
-
-  get membership(): Membership {
-    return this.#parts.membership;
-  }
-
-  get placement(): Placement {
-    return this.#parts.placement;
-  }
-
-  get channels(): Channels {
-    return this.#parts.channels;
-  }
-
-  get slices(): Slices {
-    return this.#parts.slices;
-  }
-
-  get handover(): Handover {
-    return this.#parts.handover;
-  }
-
-  get sessions(): Sessions {
-    return this.#parts.sessions;
-  }
-
-  get sessionMoves(): Parts['sessionMoves'] {
-    return this.#parts.sessionMoves;
-  }
-
-  get balance(): Parts['balance'] {
-    return this.#parts.balance;
-  }
-
-  get permissions(): Permissions {
-    return this.#parts.permissions;
-  }
-
-  /** For storing them, and for restoring them before `start`. New ones go through `revoke`. */
-  get revocations(): Pick<Revocations, 'all' | 'merge'> {
-    return this.#parts.revocations;
   }
 
   // lifecycle
@@ -242,7 +222,6 @@ export class Core {
     this.#inbox.onPeerReset(peer, now);
     this.channels.onPeerUp(peer, generation, now, wire);
     this.#parts.network.onLinkUp(peer, wire, now);
-    this.#parts.surveys.onLinkUp(peer, wire);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);
@@ -393,7 +372,7 @@ export class Core {
   }
 
   cluster(): ClusterInfo {
-    const { membership, channels } = this.#options;
+    const { membership, channels } = this.#parts.options;
     return this.#parts.directory.cluster({
       cluster: membership.cluster,
       copies: channels.copies,
@@ -403,6 +382,15 @@ export class Core {
       connections: this.sessions.admitted.size,
       wanted: this.#parts.load.wanted(this.#parts.directory.stayingNodes()),
     });
+  }
+
+  #loadMessage(now: number): ReturnType<CoreCallbacks['loadMessage']> {
+    const { load, directory } = this.#parts;
+    const clients = this.sessions.admitted.size;
+    const { cpu, traffic } = this.#ports.usage?.() ?? { cpu: 0, traffic: 0 };
+    const used = { clients, cpu, traffic, history: this.channels.store.bytes };
+    const report = { ...load.report(used, directory.liveNodes(), now), clients: this.balance.report(now) };
+    return { type: 'load', connections: clients, report };
   }
 
   /** Creates an id for a message that has none. */

@@ -7,43 +7,47 @@ import { lengthOf } from '../wire/entry-head.js';
 import type { Forward } from '../wire/forwards.js';
 import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
+import { encodeMembership, type MembershipMessage } from '../wire/membership.js';
 import { encodeFrame } from '../wire/peer-frame.js';
+import { encodePresence, type PresenceMessage } from '../wire/presence.js';
+import { encodeReplication, type ReplicationMessage } from '../wire/replication.js';
+import { encodeRevocations, type RevocationMessage } from '../wire/revocations.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
+import { encodeSurvey, type SurveyMessage } from '../wire/surveys.js';
+import type { Basics } from './basics.js';
 import { WAITING_REQUESTS_MS } from './channel/lease.js';
 import type { ClusterClock } from './clock.js';
-import type { LinkDownReason } from './membership/types.js';
+import type { Membership } from './membership/membership.js';
+import type { LinkDownReason, MemberState } from './membership/types.js';
 import { PeerOutbox } from './peer-outbox.js';
+import type { Placement } from './placement.js';
 
 export const REPORT_INTERVAL_MS = 2_000;
 /** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
 const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
+/** Rough sizes of messages and their items, to limit the size of frames. */
+const ROUGH_BYTES = { message: 64, replication: 256, revocation: 100, user: 64, channel: 256 };
 
 type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
 
-export interface PeerNetworkPorts {
-  /** undefined if the peer is not a member, or not yet. */
-  urlOf(peer: NodeId): string | undefined;
-  /** Whether the peer is a member that has not left. One that has failed may come back. */
-  mayReturn(peer: NodeId): boolean;
-  /** A peer whose link had broken is back. */
-  onReachableAgain(): void;
-  /** Digest of this node's view of the members. */
-  viewDigest(): string;
-  iteration(): string;
-  load(now: number): LoadMessage;
-  sendFrame(peer: NodeId, url: string, bytes: Uint8Array): void;
-  requestFlush(): void;
+export interface NetworkParts extends Pick<Basics, 'ports' | 'core'> {
+  readonly clock: ClusterClock;
+  readonly membership: Pick<Membership, 'get' | 'digest'>;
+  readonly placement: Pick<Placement, 'table'>;
+  /** Sessions may move to a peer once it can be reached again. */
+  readonly sessionMoves: { rescan(): void };
 }
 
 export class PeerNetwork {
-  readonly #ports: PeerNetworkPorts;
-  readonly #clock: ClusterClock;
+  readonly #parts: NetworkParts;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
   readonly #unreachable = new Map<NodeId, LinkDownReason>();
   /** Client connections that each peer last reported. */
   readonly #connections = new Map<NodeId, number>();
+  /** The wire version of each peer's latest link. */
+  readonly #wires = new Map<NodeId, number>();
   /** Peers with a wire version below `WIRE_WITH_KEYS`, by their latest link or else by their release. */
   readonly #oldPeers = new Set<NodeId>();
   /** New members, which need this node's time and load again: what it sent before they were members was dropped. */
@@ -54,10 +58,9 @@ export class PeerNetwork {
   #lastLoad: LoadMessage | null = null;
   #nextReportAt = 0;
 
-  constructor(clock: ClusterClock, leaseMs: number, ports: PeerNetworkPorts) {
+  constructor(parts: NetworkParts, leaseMs: number) {
     this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
-    this.#clock = clock;
-    this.#ports = ports;
+    this.#parts = parts;
   }
 
   get linked(): ReadonlySet<NodeId> {
@@ -71,12 +74,23 @@ export class PeerNetwork {
   /** Whether a linked node, or a member that may link again, speaks a version of the protocol without keys and edits. */
   get hasOldPeer(): boolean {
     if (this.#oldPeers.size === 0) return false;
-    return [...this.#oldPeers].some((peer) => this.#linked.has(peer) || this.#ports.mayReturn(peer));
+    return [...this.#oldPeers].some((peer) => this.#linked.has(peer) || this.#mayReturn(peer));
+  }
+
+  /** A member that has failed may come back, but not one that has left. */
+  #mayReturn(peer: NodeId): boolean {
+    return (this.#parts.membership.get(peer)?.state ?? 'left') !== 'left';
+  }
+
+  /** Undefined if the peer is not a member, or not yet. */
+  #urlOf(peer: NodeId): string | undefined {
+    return this.#parts.membership.get(peer)?.record.url;
   }
 
   onLinkUp(peer: NodeId, wire: number, now: number): void {
     if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
+    this.#wires.set(peer, wire);
     this.#linked.add(peer);
     this.#heard.set(peer, { at: now, resumedAt: Number.NEGATIVE_INFINITY });
     this.onFrame(peer);
@@ -87,21 +101,22 @@ export class PeerNetwork {
     this.#linked.delete(peer);
     this.#heard.delete(peer);
     this.#outboxes.delete(peer);
-    if (this.#ports.urlOf(peer) === undefined) {
+    if (this.#urlOf(peer) === undefined) {
       this.#connections.delete(peer);
+      this.#wires.delete(peer);
       this.#oldPeers.delete(peer);
     } else if (why !== 'idle') this.#unreachable.set(peer, why);
   }
 
-  /** Clocks are compared immediately, so that a node with a wrong date does not store messages with that date. */
-  onNewMember(peer: NodeId): void {
-    this.#newMembers.add(peer);
-  }
-
-  /** A member may fail before this node has ever had a link with it. */
-  onMemberRelease(peer: NodeId, release: string): void {
+  /** A member has a new state; `from` is undefined if it is a new member. */
+  onTransition(peer: NodeId, from: MemberState | undefined, to: MemberState, release: string): void {
+    // clocks are compared immediately, so that a node with a wrong date does not store messages with that date
+    if (from === undefined) this.#newMembers.add(peer);
+    if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
+    if (to === 'forgotten') this.#forget(peer);
+    // a member may fail before this node has ever had a link with it, so its release has to show its version
     if (this.#linked.has(peer)) return;
-    if (release === RELEASE_WITHOUT_KEYS) this.#oldPeers.add(peer);
+    if (release === RELEASE_WITHOUT_KEYS && to !== 'forgotten') this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
   }
 
@@ -113,13 +128,14 @@ export class PeerNetwork {
     heard.at = now;
   }
 
-  /** What comes from the peer now may have waited in the link through a cut. */
-  hasJustResumed(peer: NodeId, now: number): boolean {
+  /** The peer was declared failed or has long been silent, so what comes from it now may have waited in the link through a cut. */
+  wasAway(peer: NodeId, now: number): boolean {
+    if (this.#parts.membership.get(peer)?.state === 'failed') return true;
     return now < (this.#heard.get(peer)?.resumedAt ?? Number.NEGATIVE_INFINITY) + WAITING_REQUESTS_MS;
   }
 
   onFrame(peer: NodeId): void {
-    if (this.#unreachable.delete(peer)) this.#ports.onReachableAgain();
+    if (this.#unreachable.delete(peer)) this.#parts.sessionMoves.rescan();
   }
 
   onLoad(peer: NodeId, connections: number): void {
@@ -127,19 +143,24 @@ export class PeerNetwork {
   }
 
   onTime(peer: NodeId, message: Extract<RoutingMessage, { type: 'time' }>, now: number): void {
-    if (this.#clock.onMessage(peer, message, now)) this.#sendTime(peer, now);
+    if (this.#parts.clock.onMessage(peer, message, now)) this.#sendTime(peer, now);
   }
 
-  forget(peer: NodeId): void {
+  #forget(peer: NodeId): void {
     this.#connections.delete(peer);
-    if (!this.#linked.has(peer)) this.#oldPeers.delete(peer);
-    this.#clock.forget(peer);
+    this.#wires.delete(peer);
+    this.#parts.clock.forget(peer);
     this.#unreachable.delete(peer);
   }
 
   /** Client connections that the peer last reported; -1 if it has not reported yet. */
   connectionsOf(peer: NodeId): number {
     return this.#connections.get(peer) ?? -1;
+  }
+
+  /** Undefined if this node has had no link with the peer. */
+  wireOf(peer: NodeId): number | undefined {
+    return this.#wires.get(peer);
   }
 
   isUnreachable(peer: NodeId): boolean {
@@ -162,7 +183,7 @@ export class PeerNetwork {
     this.#newMembers.clear();
     if (now < this.#nextReportAt) return;
     this.#nextReportAt = now + REPORT_INTERVAL_MS;
-    this.sendLoad(this.#ports.load(now));
+    this.sendLoad(this.#parts.core.loadMessage(now));
     for (const peer of this.#linked) this.#sendTime(peer, now);
   }
 
@@ -177,48 +198,77 @@ export class PeerNetwork {
   }
 
   /** Sends with the next flush. */
-  send(to: NodeId, message: EncodedMessage, roughBytes: number): void {
+  #send(to: NodeId, message: EncodedMessage, roughBytes: number): void {
     this.#outboxOf(to).add(message, roughBytes);
-    this.#ports.requestFlush();
+    this.#parts.core.requestFlush();
   }
 
   sendRouting(to: NodeId, message: RoutingMessage): void {
-    this.send(to, encodeRouting(message), roughSizeOf(message));
+    this.#send(to, encodeRouting(message), roughSizeOf(message));
+  }
+
+  sendReplication(to: NodeId, message: ReplicationMessage): void {
+    this.#send(
+      to,
+      encodeReplication(message),
+      message.type === 'push' ? message.bytes.length : ROUGH_BYTES.replication,
+    );
+  }
+
+  sendPresence(to: NodeId, message: PresenceMessage): void {
+    const users = 'users' in message ? (message.users?.length ?? 0) : 0;
+    this.#send(to, encodePresence(message), ROUGH_BYTES.message + ROUGH_BYTES.user * users);
+  }
+
+  sendSurvey(to: NodeId, message: SurveyMessage): void {
+    const channels = message.type === 'survey-answer' ? message.channels.length : 0;
+    const noticeBytes = message.type === 'notify-transports' ? message.notice.length : 0;
+    this.#send(to, encodeSurvey(message), ROUGH_BYTES.message + ROUGH_BYTES.channel * channels + noticeBytes);
+  }
+
+  sendMembership(to: NodeId, url: string, message: MembershipMessage): void {
+    this.#sendToAnyNode(to, url, encodeMembership(message), ROUGH_BYTES.message);
+  }
+
+  /** A joining node gets the revocations before it is a member, over an open link, so no URL is needed. */
+  sendRevocations(to: NodeId, message: RevocationMessage): void {
+    const items = message.type === 'revocations' ? message.items.length : 0;
+    this.#sendToAnyNode(to, '', encodeRevocations(message), ROUGH_BYTES.message + ROUGH_BYTES.revocation * items);
   }
 
   forward(to: NodeId, forward: Forward): void {
     this.#outboxOf(to).forward(forward);
-    this.#ports.requestFlush();
+    this.#parts.core.requestFlush();
   }
 
   /** `isDelegated`: the publish has succeeded once `to` has stored the entry. */
   answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void {
     this.#outboxOf(to).answer(req, result, isDelegated);
-    this.#ports.requestFlush();
+    this.#parts.core.requestFlush();
   }
 
   /** Sends to a member with the next flush; to any other node immediately, over its link or a new one to `url`. */
-  sendToAnyNode(to: NodeId, url: string, message: EncodedMessage, roughBytes: number): void {
-    if (this.#ports.urlOf(to) === undefined) this.#ports.sendFrame(to, url, this.frameOf(message));
-    else this.send(to, message, roughBytes);
+  #sendToAnyNode(to: NodeId, url: string, message: EncodedMessage, roughBytes: number): void {
+    if (this.#urlOf(to) === undefined) this.#parts.ports.sendFrame(to, url, this.frameOf(message));
+    else this.#send(to, message, roughBytes);
   }
 
   /** `urgent` leaves out peers for which only answers to publishes wait. */
   flush(what: 'urgent' | 'all'): void {
-    const [viewDigest, iteration] = [this.#ports.viewDigest(), this.#ports.iteration()];
+    const [viewDigest, iteration] = [this.#parts.membership.digest(), this.#parts.placement.table.iteration];
     for (const [to, outbox] of this.#outboxes) {
       if (what === 'urgent' && !outbox.isUrgent) continue;
       for (const messages of outbox.take()) {
-        const url = this.#ports.urlOf(to);
+        const url = this.#urlOf(to);
         if (url === undefined) this.#outboxes.delete(to);
-        else this.#ports.sendFrame(to, url, encodeFrame(viewDigest, iteration, messages));
+        else this.#parts.ports.sendFrame(to, url, encodeFrame(viewDigest, iteration, messages));
       }
     }
   }
 
   /** A frame with only this message. */
   frameOf(message: EncodedMessage): Uint8Array {
-    return encodeFrame(this.#ports.viewDigest(), this.#ports.iteration(), [message]);
+    return encodeFrame(this.#parts.membership.digest(), this.#parts.placement.table.iteration, [message]);
   }
 
   #outboxOf(peer: NodeId): PeerOutbox {
@@ -232,11 +282,11 @@ export class PeerNetwork {
   }
 
   #sendTime(peer: NodeId, now: number): void {
-    this.sendRouting(peer, this.#clock.messageFor(peer, now));
+    this.sendRouting(peer, this.#parts.clock.messageFor(peer, now));
   }
 }
 
 function roughSizeOf(message: RoutingMessage): number {
   const entries = message.type === 'feed-entries' || message.type === 'read-answer' ? message.entries : [];
-  return entries.reduce((sum, entry) => sum + lengthOf(entry) + entry.others.length, 64);
+  return entries.reduce((sum, entry) => sum + lengthOf(entry) + entry.others.length, ROUGH_BYTES.message);
 }

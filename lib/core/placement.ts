@@ -4,8 +4,9 @@
  */
 
 import type { NodeId, Slot } from '../wire/ids.js';
+import type { Basics } from './basics.js';
+import type { Membership } from './membership/membership.js';
 import type { Member } from './membership/types.js';
-import type { Slices } from './slices.js';
 import { LayoutCache } from './table/layout.js';
 import { finish, type Steps } from './table/steps.js';
 import { buildTable, type Table, tableInSteps } from './table/table.js';
@@ -27,18 +28,15 @@ const TABLES_KEPT = 4;
 /** A small table is planned within this budget (slices.ts), and so at once. */
 const PLAN_AT_ONCE_BUDGET = 100;
 
-export interface PlacementPorts {
-  readonly self: NodeId;
-  readonly slices: Pick<Slices, 'job'>;
-  /** All members in id order, also failed and left ones. */
-  members(): readonly Member[];
-  /** `nextTable` or `homeTable` has changed. It may be called in a slice. */
-  onPlanned(): void;
+export interface PlacementParts extends Pick<Basics, 'self' | 'slices'> {
+  readonly membership: Pick<Membership, 'members'>;
+  /** `planChanged` may be called in a slice. */
+  readonly core: Pick<Basics['core'], 'planChanged'>;
 }
 
 export class Placement {
   readonly #parameters: TableParameters;
-  readonly #ports: PlacementPorts;
+  readonly #parts: PlacementParts;
   readonly #cache = new LayoutCache();
   /** The tables that were used last, by their members as text. */
   readonly #tables = new Map<string, Table>();
@@ -51,15 +49,15 @@ export class Placement {
   readonly #plan: (budget: number) => void;
   readonly #prepare: (budget: number) => void;
 
-  constructor(parameters: TableParameters, ports: PlacementPorts) {
+  constructor(parameters: TableParameters, parts: PlacementParts) {
     this.#parameters = parameters;
-    this.#ports = ports;
+    this.#parts = parts;
     this.#table = buildTable(parameters, [], this.#cache);
-    this.#plan = ports.slices.job(
+    this.#plan = parts.slices.job(
       () => this.#computePlan(),
       () => true,
     );
-    this.#prepare = ports.slices.job(() => this.#computeAhead());
+    this.#prepare = parts.slices.job(() => this.#computeAhead());
   }
 
   get table(): Table {
@@ -85,6 +83,21 @@ export class Placement {
     return this.#table.slotOf(channel);
   }
 
+  /** Undefined if no node owns the slot. */
+  ownerOf(slot: Slot): NodeId | undefined {
+    return this.#table.ownerOf(slot);
+  }
+
+  /** Whether this node owns the slot or holds a copy of it. */
+  isHolder(slot: Slot): boolean {
+    return this.#table.holdersOf(slot).includes(this.#parts.self);
+  }
+
+  /** The live nodes in the table, and those that the next table adds. */
+  presentAndNextOwners(): NodeId[] {
+    return [...this.#table.members, ...(this.#nextTable?.members ?? [])].filter(({ live }) => live).map(({ id }) => id);
+  }
+
   /** Whether the members are now those of `nextTable`. */
   get hasPlanComeTrue(): boolean {
     return this.#tables.get(JSON.stringify(this.#tableMembers())) === this.#nextTable;
@@ -108,7 +121,7 @@ export class Placement {
 
   /** The table as if this node had joined. It shows which slots the node must copy before it may own any. */
   withSelf(): Table {
-    return finish(this.#build({ hasJoined: (m) => m.id === this.#ports.self }));
+    return finish(this.#build({ hasJoined: (m) => m.id === this.#parts.self }));
   }
 
   *#computeAhead(): Steps<void> {
@@ -118,13 +131,13 @@ export class Placement {
   *#computePlan(): Steps<void> {
     while (this.#isPlanOutdated) {
       this.#isPlanOutdated = false;
-      const members = this.#ports.members();
+      const members = this.#parts.membership.members();
       const hasJoining = members.some(isJoining);
       const home = members.some(isDraining) ? yield* this.#build({ hasLeft: isDraining }) : null;
       const next = hasJoining ? yield* this.#build({ hasJoined: isJoining, hasLeft: isDraining }) : home;
       if (home === this.#homeTable && next === this.#nextTable) continue;
       [this.#homeTable, this.#nextTable] = [home, next];
-      this.#ports.onPlanned();
+      this.#parts.core.planChanged();
     }
   }
 
@@ -141,7 +154,7 @@ export class Placement {
 
   #tableMembers({ hasJoined = noMember, hasLeft = noMember }: Forecast = {}): TableMember[] {
     const members: TableMember[] = [];
-    for (const member of this.#ports.members()) {
+    for (const member of this.#parts.membership.members()) {
       const { state, record, met } = member;
       if (state === 'left' || state === 'forgotten') continue;
       // a joiner owns nothing. If it is suspect or failed, only its own record still says that it is joining

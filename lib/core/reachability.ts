@@ -5,6 +5,7 @@
  */
 import { CLOSE, HalodError } from '../wire/errors.js';
 import type { NodeId } from '../wire/ids.js';
+import type { Basics } from './basics.js';
 import type { Channels } from './channel/channels.js';
 import type { Feeds } from './feed/feeds.js';
 import type { FeedReader } from './feed/reader.js';
@@ -13,7 +14,7 @@ import { isLive } from './membership/types.js';
 import type { PeerNetwork } from './peer-network.js';
 import type { Placement } from './placement.js';
 import { type Session, SessionReader } from './session/session.js';
-import { COST, type Slices, type Work } from './slices.js';
+import { COST, type Work } from './slices.js';
 
 const CHECK_INTERVAL_MS = 500;
 /** A member that is unreachable for this long, and still not suspected, is alive. A node may also search this long at its start. */
@@ -25,18 +26,16 @@ const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nod
 const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
 const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
 
-export interface ReachabilityParts {
+export interface ReachabilityParts extends Basics {
   readonly channels: Pick<Channels, 'copies'>;
   readonly membership: Pick<Membership, 'get'>;
   readonly network: Pick<PeerNetwork, 'unreachable'>;
   readonly placement: Pick<Placement, 'table'>;
-  readonly slices: Pick<Slices, 'start'>;
   readonly feeds: Pick<Feeds, 'channels' | 'readersOf'>;
 }
 
 export class Reachability {
   readonly #parts: ReachabilityParts;
-  readonly #onUnreachable: (peer: NodeId, url: string) => void;
   #unreachableSince = new Map<NodeId, number>();
   /** The sessions that are not served, and when they got the error. */
   #toldAt = new Map<Session, number>();
@@ -44,10 +43,8 @@ export class Reachability {
   #nextCheckAt = 0;
   #isTelling = false;
 
-  /** `onUnreachable` is called again and again while the member stays out of reach. */
-  constructor(parts: ReachabilityParts, onUnreachable: (peer: NodeId, url: string) => void) {
+  constructor(parts: ReachabilityParts) {
     this.#parts = parts;
-    this.#onUnreachable = onUnreachable;
   }
 
   /** Needs no timer of its own, because the membership ticks with each probe. */
@@ -76,7 +73,7 @@ export class Reachability {
       this.#unreachableSince.set(id, since);
       if (member.state === 'suspect' || now - since < PATIENCE_MS) continue;
       cutOff.add(id);
-      this.#onUnreachable(id, member.record.url);
+      this.#parts.ports.onUnreachable?.(id, member.record.url);
     }
     return cutOff;
   }

@@ -14,24 +14,24 @@ import {
 } from '../wire/surveys.js';
 import { TIMEOUTS } from '../wire/timeouts.js';
 import type { ResultCallback } from './api.js';
+import type { Basics } from './basics.js';
+import type { Directory } from './directory.js';
 import type { Feeds } from './feed/feeds.js';
+import type { PeerNetwork } from './peer-network.js';
 import { ALL_GRANTS, maySubscribe } from './session/grants.js';
 import { SessionReader } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
-import { COST, type Slices, type Work } from './slices.js';
+import { COST, type Work } from './slices.js';
 
 /** By channel, the subscriptions on all nodes. Empty unless the question was `list-channels`. */
 export type SurveyResult = ReadonlyMap<string, number>;
 
-export interface SurveyPorts {
-  readonly self: NodeId;
-  readonly slices: Pick<Slices, 'start'>;
-  readonly feeds: Pick<Feeds, 'channels' | 'readersOf'>;
-  readonly sessions: Pick<Sessions, 'ofUser'>;
-  hasJoined(): boolean;
-  /** All other live nodes. */
-  peers(): readonly NodeId[];
-  send(to: NodeId, message: SurveyMessage): void;
+export interface SurveyParts extends Basics {
+  readonly network: PeerNetwork;
+  readonly directory: Directory;
+  readonly feeds: Feeds;
+  readonly sessions: Sessions;
+  readonly lifecycle: { readonly hasJoined: boolean };
 }
 
 interface Survey {
@@ -42,53 +42,38 @@ interface Survey {
 }
 
 export class Surveys {
-  readonly #ports: SurveyPorts;
+  readonly #parts: SurveyParts;
   /** By the number of their request, and so by deadline. */
   readonly #open = new Map<number, Survey>();
-  /** Peers of an earlier release, which would close their link at such a question. */
-  readonly #oldPeers = new Set<NodeId>();
-  /** Peers whose release is known, because they have had a link. */
-  readonly #metPeers = new Set<NodeId>();
   #lastReq = 0;
 
-  constructor(ports: SurveyPorts) {
-    this.#ports = ports;
+  constructor(parts: SurveyParts) {
+    this.#parts = parts;
   }
 
   ask(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    const { self } = this.#ports;
-    const peers = this.#ports.peers();
+    const { self } = this.#parts;
+    const peers = this.#parts.directory.livePeers();
     const refusal = this.#refusal(peers);
     if (refusal !== null) return answer({ ok: false, error: refusal.toBody() });
     const req = ++this.#lastReq;
     const waitingFor = new Set([self, ...peers]);
     this.#open.set(req, { waitingFor, channels: new Map(), deadlineAt: now + TIMEOUTS.readMs, answer });
-    for (const peer of peers) this.#ports.send(peer, { ...question, req });
-    this.#ports.slices.start(this.#answer(question, (channels) => this.#onAnswer(self, req, channels)));
+    for (const peer of peers) this.#parts.network.sendSurvey(peer, { ...question, req });
+    this.#parts.slices.start(this.#answer(question, (channels) => this.#onAnswer(self, req, channels)));
   }
 
   onMessage(from: NodeId, m: SurveyMessage): void {
     const { req } = m;
     if (m.type === 'survey-answer') return this.#onAnswer(from, req, m.channels);
     const reply = (channels: readonly ReadChannel[]) =>
-      this.#ports.send(from, { type: 'survey-answer', req, channels });
-    this.#ports.slices.start(this.#answer(m, reply));
-  }
-
-  onLinkUp(peer: NodeId, wire: number): void {
-    this.#metPeers.add(peer);
-    if (wire < WIRE_WITH_SURVEYS) this.#oldPeers.add(peer);
-    else this.#oldPeers.delete(peer);
+      this.#parts.network.sendSurvey(from, { type: 'survey-answer', req, channels });
+    this.#parts.slices.start(this.#answer(m, reply));
   }
 
   /** The peer has failed or left, and its clients with it. */
   onPeerGone(peer: NodeId): void {
     for (const req of [...this.#open.keys()]) this.#onAnswer(peer, req, []);
-  }
-
-  forget(peer: NodeId): void {
-    this.#metPeers.delete(peer);
-    this.#oldPeers.delete(peer);
   }
 
   nextWakeAt(): number {
@@ -104,11 +89,13 @@ export class Surveys {
   }
 
   #refusal(peers: readonly NodeId[]): HalodError | null {
-    if (!this.#ports.hasJoined()) return plainError('starting');
-    const old = peers.find((peer) => this.#oldPeers.has(peer));
+    if (!this.#parts.lifecycle.hasJoined) return plainError('starting');
+    const { network } = this.#parts;
+    // a peer of an earlier release would close its link at such a question
+    const old = peers.find((peer) => (network.wireOf(peer) ?? WIRE_WITH_SURVEYS) < WIRE_WITH_SURVEYS);
     if (old !== undefined)
       return new HalodError('not-upgraded', `node ${old} runs an earlier release; upgrade it first`);
-    const unmet = peers.find((peer) => !this.#metPeers.has(peer));
+    const unmet = peers.find((peer) => network.wireOf(peer) === undefined);
     return unmet === undefined ? null : silenceOf(unmet);
   }
 
@@ -130,7 +117,7 @@ export class Surveys {
 
   *#answer(question: Question, reply: (channels: readonly ReadChannel[]) => void): Work {
     if (question.type === 'list-channels') return reply(yield* this.#readChannels(question.match));
-    for (const session of this.#ports.sessions.ofUser(question.user)) {
+    for (const session of this.#parts.sessions.ofUser(question.user)) {
       if (question.type === 'unsubscribe-user') session.unsubscribeByApp(question.channel);
       else if (session.state !== 'closed') session.sink.onAppRequest?.(question.notice);
       yield COST.send;
@@ -139,7 +126,7 @@ export class Surveys {
   }
 
   *#readChannels(match: string): Generator<number, ReadChannel[]> {
-    const { feeds } = this.#ports;
+    const { feeds } = this.#parts;
     const grants = { ...ALL_GRANTS, subscribe: [match] };
     const found = new Map<string, number>();
     for (const channel of feeds.channels()) {

@@ -1,32 +1,25 @@
 import test from 'ava';
 import { ClusterClock } from '../../lib/core/clock.js';
-import { PeerNetwork } from '../../lib/core/peer-network.js';
+import { type NetworkParts, PeerNetwork } from '../../lib/core/peer-network.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 
 const [A, B] = ['a' as NodeId, 'b' as NodeId];
 
 function networkOf(mayReturn: (peer: NodeId) => boolean): PeerNetwork {
-  return new PeerNetwork(new ClusterClock(() => 0), 2_250, {
-    onReachableAgain: () => {},
-    urlOf: (peer) => `http://${peer}`,
-    mayReturn,
-    viewDigest: () => '',
-    iteration: () => '',
-    load: () => ({ type: 'load', connections: 0, report: null }),
-    sendFrame: () => undefined,
-    requestFlush: () => undefined,
-  });
+  const get = (peer: NodeId) => ({ state: mayReturn(peer) ? 'alive' : 'left', record: { url: `http://${peer}` } });
+  const parts = { clock: new ClusterClock(() => 0), membership: { get }, core: { requestFlush: () => undefined } };
+  return new PeerNetwork(parts as unknown as NetworkParts, 2_250);
 }
 
 test('an old member counts without any link, until it has left or is forgotten', (t) => {
   const members = new Set([A, B]);
   const network = networkOf((peer) => members.has(peer));
-  network.onMemberRelease(A, '1.0.0-rc.1');
+  network.onTransition(A, undefined, 'alive', '1.0.0-rc.1');
   t.true(network.hasOldPeer);
   members.delete(A);
   t.false(network.hasOldPeer);
-  network.onMemberRelease(B, '1.0.0-rc.1');
-  network.forget(B);
+  network.onTransition(B, undefined, 'alive', '1.0.0-rc.1');
+  network.onTransition(B, 'failed', 'forgotten', '1.0.0-rc.1');
   t.false(network.hasOldPeer);
 });
 
@@ -47,7 +40,7 @@ test('what a peer sends just after a long silence may have waited in the link, b
   network.onLinkUp(peer, 3, 0);
   const isSuspectAt = (now: number): boolean => {
     network.onHeard(peer, now);
-    return network.hasJustResumed(peer, now);
+    return network.wasAway(peer, now);
   };
   t.deepEqual([2_000, 4_000, 8_000, 8_100, 8_500].map(isSuspectAt), [false, false, true, true, false]);
 });

@@ -15,7 +15,12 @@ test('the next table is computed in slices, and adopting it computes nothing', (
   const members = ['a', 'b', 'c'].map((id) => memberOf(id, 'alive'));
   const slices = new Slices(() => undefined);
   let plans = 0;
-  const ports = { self: 'a' as never, slices, members: () => members as never, onPlanned: () => void plans++ };
+  const ports = {
+    self: 'a' as never,
+    slices,
+    membership: { members: () => members as never },
+    core: { planChanged: () => void plans++ },
+  };
   const placement = new Placement({ slots: SLOTS, copies: 3, loadTolerance: 0 }, ports);
   placement.adopt();
   members.push(memberOf('d', 'joining'));

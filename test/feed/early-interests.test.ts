@@ -4,20 +4,28 @@ import { EarlyInterests } from '../../lib/core/feed/early-interests.js';
 import { Slices } from '../../lib/core/slices.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 
+const OTHER_PARTS = {
+  self: 'a' as NodeId,
+  placement: { slotOf: Number, nextTable: null },
+  presence: { onInterest: () => undefined },
+};
+
 function requestAt(now: number) {
   const node = { isTakingOver: false, isReadable: false, hurriedAt: -1, handledAt: -1 };
   const slices = new Slices(() => undefined);
   const interests = new EarlyInterests({
     slices,
-    slotOf: () => 0,
-    isTakingOver: () => node.isTakingOver,
-    isOwnerNowOrNext: () => true,
-    isReadable: () => node.isReadable,
-    hurry: (_slot, at) => void Object.assign(node, { hurriedAt: at }),
-    handle: (_from, _interest, at) => void Object.assign(node, { handledAt: at }),
+    ...OTHER_PARTS,
+    channels: {
+      owns: () => true,
+      serves: () => !node.isTakingOver,
+      isReadable: () => node.isReadable,
+      hurry: (_slot, at) => void Object.assign(node, { hurriedAt: at }),
+    },
+    peerReaders: { onInterest: (_from, _interest, at) => void Object.assign(node, { handledAt: at }) },
   });
   interests.tick(0);
-  interests.onInterest('b' as NodeId, { type: 'interest', channel: 'c', streamId: 1, after: 'now' }, now);
+  interests.onInterest('b' as NodeId, { type: 'interest', channel: '0', streamId: 1, after: 'now' }, now);
   const tickUntil = (end: number): void => {
     for (let i = 0; i < 100 && interests.nextWakeAt() <= end; i++) {
       slices.setTime(interests.nextWakeAt());
@@ -56,12 +64,14 @@ test('of thousands of requests, those of a slot with new entries wait at most on
   let [isTakingOver, isReadable] = [true, true];
   const interests = new EarlyInterests({
     slices,
-    slotOf: Number,
-    isTakingOver: () => isTakingOver,
-    isOwnerNowOrNext: () => true,
-    isReadable: (channel) => channel !== '5000' || isReadable,
-    hurry: () => undefined,
-    handle: (_from, { channel }) => void handled.push(channel),
+    ...OTHER_PARTS,
+    channels: {
+      owns: () => true,
+      serves: () => !isTakingOver,
+      isReadable: (channel) => channel !== '5000' || isReadable,
+      hurry: () => undefined,
+    },
+    peerReaders: { onInterest: (_from, { channel }) => void handled.push(channel) },
   });
   const request = (i: number) =>
     interests.onInterest('b' as NodeId, { type: 'interest', channel: String(i), streamId: i, after: 'now' }, 0);

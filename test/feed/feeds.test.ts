@@ -2,8 +2,8 @@
 
 import test from 'ava';
 import { Feeds } from '../../lib/core/feed/feeds.js';
+import type { FeedParts } from '../../lib/core/feed/parts.js';
 import { LEASE, PeerReaders } from '../../lib/core/feed/peer-readers.js';
-import type { FeedPorts } from '../../lib/core/feed/ports.js';
 import { FeedReader } from '../../lib/core/feed/reader.js';
 import { FEED_TIMES } from '../../lib/core/feed/times.js';
 import type { ReadResult } from '../../lib/core/history/local-reads.js';
@@ -62,32 +62,30 @@ class FeedHarness {
   readonly duplicates = new Set<Entry>();
   gap: Gap | null = null;
   readonly sent: { to: NodeId; message: RoutingMessage }[] = [];
-  readonly reads = new RemoteReads((to, message) => void this.sent.push({ to, message }));
+  readonly #network = { sendRouting: (to: NodeId, message: RoutingMessage) => void this.sent.push({ to, message }) };
+  readonly reads = new RemoteReads(this.#network);
   readonly slices = new Slices(() => undefined);
   readonly feeds: Feeds;
   readonly peers: PeerReaders;
 
   constructor() {
-    const ports: FeedPorts = {
+    const parts: FeedParts = {
       self: ME,
       slices: this.slices,
       remoteReads: this.reads,
-      send: (to, message) => void this.sent.push({ to, message }),
-      slotOf: () => 0,
-      ownerOf: () => this.owner,
-      holdsCopy: () => this.holdsCopy,
-      hurry: () => {},
-      isTracked: () => false,
-      onFeedMovedHere: () => {},
-      hasNews: () => false,
-      serves: () => this.owner === ME,
-      isReadable: () => this.owner === ME,
-      read: (_channel, { after }) => this.#read(after as Position | 'start'),
-      head: () => this.#head(),
-      hasEnded: () => this.stored.at(-1)?.kind !== undefined,
+      network: this.#network,
+      placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
+      channels: { hurry: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
+      presence: { isTracked: () => false, onFeedMovedHere: () => {} },
+      localReads: {
+        hasNews: () => false,
+        read: (_channel, { after }) => this.#read(after as Position | 'start'),
+        head: () => this.#head(),
+        hasEnded: () => this.stored.at(-1)?.kind !== undefined,
+      },
     };
-    this.feeds = new Feeds(ports);
-    this.peers = new PeerReaders(ports, this.feeds);
+    this.feeds = new Feeds(parts);
+    this.peers = new PeerReaders({ ...parts, feeds: this.feeds });
   }
 
   tick(now: number): void {

@@ -31,10 +31,10 @@ test('on a node without keys, a turn takes no more frames than it has time for',
   const node = await startNode(t);
   const open = (i: number) => new TestSocket(t, `${node.url}/v1/ws?user=u${i}`).opened();
   const clients = await Promise.all(Array.from({ length: 20 }, (_, i) => open(i)));
-  const { ports } = node.core.sessions;
-  const store = ports.publish;
+  const { publishRouter } = node.core.sessions.parts;
+  const store = publishRouter.publish.bind(publishRouter);
   let [inTurn, inTurnMax] = [0, 0];
-  ports.publish = (...args) => {
+  publishRouter.publish = (...args) => {
     if (++inTurn === 1) setImmediate(() => (inTurn = 0));
     inTurnMax = Math.max(inTurnMax, inTurn);
     // uses up the time of a turn

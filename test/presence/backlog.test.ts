@@ -1,5 +1,5 @@
 import test from 'ava';
-import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import type { PresenceParts } from '../../lib/core/presence/parts.js';
 import { ChannelPresence } from '../../lib/core/presence/presence.js';
 import { PresenceBacklog } from '../../lib/core/presence/presence-backlog.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
@@ -27,15 +27,14 @@ class BusyOwner {
   readonly #slices = new Slices(() => undefined);
   readonly presence = new ChannelPresence({
     self: 'owner',
-    random: new SeededRandom(1),
+    ports: { random: new SeededRandom(1) },
     slices: this.#slices,
-    send: (_: NodeId, m: PresenceMessage) => void (m.type === 'roster' && this.rosters.push(m)),
-    slotOf: () => 0,
-    ownerOf: () => 'owner',
-    serves: () => true,
-    readersOf: () => [],
-    peersReading: () => [],
-  } as unknown as PresencePorts);
+    network: { sendPresence: (_: NodeId, m: PresenceMessage) => void (m.type === 'roster' && this.rosters.push(m)) },
+    placement: { slotOf: () => 0, ownerOf: () => 'owner' },
+    channels: { serves: () => true },
+    feeds: { readersOf: () => [] },
+    peerReaders: { peersOf: () => [] },
+  } as unknown as PresenceParts);
 
   watch(channel: string, version: string, now: number): void {
     this.presence.onMessage('peer' as NodeId, { type: 'watch', items: [{ channel, version }] }, now);

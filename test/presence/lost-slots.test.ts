@@ -1,6 +1,6 @@
 /** A node loses many slots to one that has not followed them, and passes on what its app knows. */
 import test from 'ava';
-import { type ObserverPorts, PresenceObserver } from '../../lib/core/presence/observer.js';
+import { type ObserverParts, PresenceObserver } from '../../lib/core/presence/observer.js';
 import type { RosterReader } from '../../lib/core/presence/roster-view.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { Slices } from '../../lib/core/slices.js';
@@ -15,21 +15,18 @@ function ownManySlots() {
   const readers = new Map<string, RosterReader>();
   const sent: PresenceMessage[] = [];
   let owner = 'me';
-  const ports = {
+  const parts = {
     self: 'me',
     slices,
     send: (_to: string, message: PresenceMessage) => void sent.push(message),
-    slotOf: Number,
-    ownerOf: () => owner,
-    servedSlots: () => (owner === 'me' ? SLOTS : []),
-    successorsOf: () => [],
-    presentAndNextOwners: () => ['me'],
-    nextIteration: () => '',
-    watch: (reader: RosterReader) => void readers.set(reader.channel, reader),
-    handledUpTo: (now: number) => now,
-    wallNow: () => 0,
+    placement: { slotOf: Number, ownerOf: () => owner, presentAndNextOwners: () => ['me'] },
+    channels: { copies: { servedSlots: () => (owner === 'me' ? SLOTS : []) } },
+    directory: { successorsOf: () => [] },
+    views: { watch: (reader: RosterReader) => void readers.set(reader.channel, reader) },
+    backlog: { handledUpTo: (now: number) => now },
+    ports: { wallNow: () => 0 },
   };
-  const observer = new PresenceObserver(ports as unknown as ObserverPorts, 0);
+  const observer = new PresenceObserver(parts as unknown as ObserverParts, 0);
   observer.onTable(0);
   observer.tick(PRESENCE_TIMES.repairMs);
   const queue = observer.addReceiver(() => {});

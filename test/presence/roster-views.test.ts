@@ -1,6 +1,6 @@
 /** How often a node asks an owner that does not answer. A new owner may need seconds to get through its requests. */
 import test from 'ava';
-import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import type { PresenceParts } from '../../lib/core/presence/parts.js';
 import type { PresenceQueries } from '../../lib/core/presence/presence-queries.js';
 import { RosterView } from '../../lib/core/presence/roster-view.js';
 import { RosterViews } from '../../lib/core/presence/roster-views.js';
@@ -12,8 +12,12 @@ import type { NodeId } from '../../lib/wire/ids.js';
 function requestTimes(isObserver: boolean, alsoAt = (_views: RosterViews, _now: number): void => {}): number[] {
   const times: number[] = [];
   let now = 0;
-  const ports = { self: 'me', slotOf: () => 0, ownerOf: () => 'owner', send: () => void times.push(now) };
-  const views = new RosterViews(ports as unknown as PresencePorts, {} as PresenceQueries);
+  const parts = {
+    self: 'me',
+    placement: { slotOf: () => 0, ownerOf: () => 'owner' },
+    send: () => void times.push(now),
+  };
+  const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
   views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '', now);
   for (now = 50; now <= 20_000; now += 50) {
     Array.from(views.askAgain(now, () => now));
@@ -35,8 +39,12 @@ test('a node that only follows a channel asks again when it is asked to follow, 
 test('a node asks itself again for a channel that comes back from an owner that never answered', (t) => {
   const asked: string[] = [];
   let owner = 'me';
-  const ports = { self: 'me', slotOf: () => 0, ownerOf: () => owner, send: (to: string) => void asked.push(to) };
-  const views = new RosterViews(ports as unknown as PresencePorts, {} as PresenceQueries);
+  const parts = {
+    self: 'me',
+    placement: { slotOf: () => 0, ownerOf: () => owner },
+    send: (to: string) => void asked.push(to),
+  };
+  const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
   views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '', 0);
   const roster = { channel: 'room', version: '1', settled: true, users: [], count: 0, anonymous: 0 };
   views.onMessage('me' as NodeId, { type: 'roster', ...roster }, 0);

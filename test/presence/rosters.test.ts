@@ -1,6 +1,6 @@
 import test from 'ava';
 import { FEED_TIMES } from '../../lib/core/feed/times.js';
-import type { PresencePorts } from '../../lib/core/presence/ports.js';
+import type { PresenceParts } from '../../lib/core/presence/parts.js';
 import { Rosters } from '../../lib/core/presence/rosters.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { Slices } from '../../lib/core/slices.js';
@@ -10,8 +10,16 @@ import { SeededRandom } from '../sim/world-random.js';
 test('a stream that comes after a long pause still keeps a new roster from settling', (t) => {
   const self = 'me' as NodeId;
   const slices = new Slices(() => undefined);
-  const ports = { self, random: new SeededRandom(1), slices, send: () => {}, peersReading: () => [] };
-  const rosters = new Rosters(ports as unknown as PresencePorts, (now) => now);
+  const parts = {
+    self,
+    ports: { random: new SeededRandom(1) },
+    slices,
+    send: () => {},
+    peerReaders: { peersOf: () => [] },
+    backlog: { handledUpTo: (now: number) => now },
+    placement: { slotOf: () => 0 },
+  };
+  const rosters = new Rosters(parts as unknown as PresenceParts);
   rosters.onTable(0);
   const lateAt = 2 * PRESENCE_TIMES.settleMs;
   rosters.onStreamResumed(lateAt);

@@ -42,23 +42,30 @@ class RouterHarness {
   readonly toReadersHere: string[] = [];
   readonly router = new PublishRouter({
     self: ME,
-    forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
-    answer: (to, req, result, isDelegated) => {
-      const m = new AnswersReader(encodeAnswer(req, result, isDelegated));
-      m.next();
-      this.answered.push({ to, req: m.req, result: m.resultFor('x'), isDelegated: m.isDelegated });
+    clock: { at: (now) => now },
+    earlyInterests: { onPublish: () => {} },
+    network: {
+      hasOldPeer: false,
+      wasAway: () => false,
+      nextHopTo: (owner) => this.nextHop ?? owner,
+      forward: (to, { req, hops, entry }) => void this.forwarded.push({ to, req, hops, id: readForwarded(entry)!.id }),
+      answer: (to, req, result, isDelegated) => {
+        const m = new AnswersReader(encodeAnswer(req, result, isDelegated));
+        m.next();
+        this.answered.push({ to, req: m.req, result: m.resultFor('x'), isDelegated: m.isDelegated });
+      },
     },
-    isStored: (_slot, logId, s) => logId === 'AAAAAAAA' && s <= this.heldUpTo,
-    slotOf: () => 0,
-    ownerOf: () => this.owner,
-    owns: () => this.owner === ME,
-    isOutOfTouch: () => this.isOutOfTouch,
-    wasAway: () => false,
-    hasOldPeer: () => false,
-    nextHopTo: (owner) => this.nextHop ?? owner,
-    append: (request) => void this.appended.push(request),
-    deliverEphemeral: ({ explicitId }, isHereOnly) => {
-      (isHereOnly ? this.toReadersHere : this.toAllReaders).push(explicitId);
+    placement: { slotOf: () => 0, ownerOf: () => this.owner },
+    channels: {
+      isStored: (_slot, logId, s) => logId === 'AAAAAAAA' && s <= this.heldUpTo,
+      owns: () => this.owner === ME,
+      lease: { isLost: () => this.isOutOfTouch },
+      append: (request) => void this.appended.push(request),
+    },
+    feeds: {
+      onEphemeral: ({ explicitId }, isHereOnly) => {
+        (isHereOnly ? this.toReadersHere : this.toAllReaders).push(explicitId);
+      },
     },
   });
 

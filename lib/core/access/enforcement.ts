@@ -4,16 +4,14 @@
  */
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Revocation } from '../../wire/revocations.js';
-import type { OpenSocket } from '../api.js';
+import type { Basics } from '../basics.js';
 import type { Session } from '../session/session.js';
-import { COST, COST_PER_SHARE, type Slices } from '../slices.js';
+import { COST, COST_PER_SHARE } from '../slices.js';
 import type { Permissions } from './permissions.js';
 
-export interface EnforcementPorts {
-  readonly slices: Pick<Slices, 'job' | 'now'>;
+export interface EnforcementParts extends Basics {
   readonly permissions: Permissions;
-  sessions(): { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
-  sockets(): ReadonlySet<OpenSocket>;
+  readonly sessions: { all(): readonly Session[]; ofUser(user: string): readonly Session[] };
 }
 
 /** `refresh`: the app is asked again about the client. `check`: the client loses what it may no longer do. */
@@ -26,14 +24,14 @@ interface Pass {
 }
 
 export class Enforcement {
-  readonly #ports: EnforcementPorts;
+  readonly #parts: EnforcementParts;
   #running: Pass | null = null;
   #next: Pass | null = null;
   readonly #run: (budget: number) => void;
 
-  constructor(ports: EnforcementPorts) {
-    this.#ports = ports;
-    this.#run = ports.slices.job(() => this.#checkAll());
+  constructor(parts: EnforcementParts) {
+    this.#parts = parts;
+    this.#run = parts.slices.job(() => this.#checkAll());
   }
 
   enforce(revocations: readonly Revocation[]): void {
@@ -41,7 +39,7 @@ export class Enforcement {
     for (const { kind, subject } of revocations) {
       const effect = kind === 'refresh' ? 'refresh' : 'check';
       if (kind !== 'token' && subject !== '') {
-        for (const session of this.#ports.sessions().ofUser(subject)) this.#apply(effect, session);
+        for (const session of this.#parts.sessions.ofUser(subject)) this.#apply(effect, session);
       } else next.effects.add(effect);
     }
     this.#next = next;
@@ -59,10 +57,10 @@ export class Enforcement {
     while (this.#next !== null) {
       const pass = this.#next;
       [this.#running, this.#next] = [pass, null];
-      for (const session of pass.effects.size > 0 ? this.#ports.sessions().all() : []) {
+      for (const session of pass.effects.size > 0 ? this.#parts.sessions.all() : []) {
         for (const effect of pass.effects) yield this.#apply(effect, session);
       }
-      const sockets = this.#ports.sockets();
+      const sockets = this.#parts.ports.openSockets?.() ?? new Set();
       for (const socket of sockets) {
         socket.enforce();
         yield sockets.has(socket) ? COST.item : COST.send;
@@ -76,7 +74,7 @@ export class Enforcement {
   #apply(effect: Effect, session: Session): number {
     if (session.state === 'closed') return COST.item;
     if (effect === 'refresh') session.sink.refresh?.();
-    else if (!closeIfRevoked(session, this.#ports.permissions, this.#ports.slices.now)) {
+    else if (!closeIfRevoked(session, this.#parts.permissions, this.#parts.slices.now)) {
       session.endForbidden();
       return COST.item;
     }

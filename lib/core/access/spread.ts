@@ -5,6 +5,10 @@
  */
 import type { NodeId } from '../../wire/ids.js';
 import type { Revocation, RevocationMessage } from '../../wire/revocations.js';
+import type { Basics } from '../basics.js';
+import type { Directory } from '../directory.js';
+import type { PeerNetwork } from '../peer-network.js';
+import type { Enforcement } from './enforcement.js';
 import type { RevocationRequest, Revocations } from './revocations.js';
 
 /** A call to `revoke` is answered after at most `answerMs`. Nodes compare digests every `digestMs`. */
@@ -18,16 +22,11 @@ export interface RevocationResult {
   readonly missing: number;
 }
 
-export interface SpreadPorts {
-  send(to: NodeId, message: RevocationMessage): void;
-  /** All other live nodes. */
-  peers(): readonly NodeId[];
-  /** Nodes to which a link is up. */
-  linked(): Iterable<NodeId>;
-  /** Enforces entries that are new here: ends the connections and subscriptions that they forbid. */
-  apply(entries: readonly Revocation[]): void;
-  /** Calls back once that is done for all entries so far. */
-  whenApplied(onApplied: () => void): void;
+export interface SpreadParts extends Basics {
+  readonly network: PeerNetwork;
+  readonly directory: Directory;
+  readonly revocations: Revocations;
+  readonly enforcement: Enforcement;
 }
 
 /** A call to `revoke` that is not answered yet. */
@@ -43,47 +42,55 @@ interface Pending {
 
 export class RevocationSpread {
   readonly #revocations: Revocations;
-  readonly #ports: SpreadPorts;
+  readonly #parts: SpreadParts;
   readonly #pending = new Map<number, Pending>();
   #lastReq = 0;
   #nextDigestAt = 0;
 
-  constructor(revocations: Revocations, ports: SpreadPorts) {
-    this.#revocations = revocations;
-    this.#ports = ports;
+  constructor(parts: SpreadParts) {
+    this.#revocations = parts.revocations;
+    this.#parts = parts;
   }
 
   /** @throws HalodError `overloaded` if there are too many revocations */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     const entry = this.#revocations.add(request);
-    this.#ports.apply([entry]);
-    const peers = this.#ports.peers();
+    this.#apply([entry]);
+    const peers = this.#parts.directory.livePeers();
     const req = ++this.#lastReq;
     const deadlineAt = now + REVOKE_TIMES.answerMs;
     const pending = { waitingFor: new Set(peers), isAppliedHere: false, deadlineAt, nodes: 0, missing: 0, answer };
     this.#pending.set(req, pending);
-    for (const peer of peers) this.#ports.send(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
-    this.#ports.whenApplied(() => {
+    for (const peer of peers)
+      this.#parts.network.sendRevocations(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
+    this.#parts.enforcement.whenDone(() => {
       pending.isAppliedHere = true;
       pending.nodes++;
       this.#finishIfDone(req, pending);
     });
   }
 
+  #apply(added: readonly Revocation[]): void {
+    this.#parts.enforcement.enforce(added);
+    this.#parts.ports.revocationsChanged?.();
+  }
+
   /** A peer that may have just started needs all revocations before it serves clients. */
   onLinkUp(peer: NodeId, mayHaveRestarted: boolean): void {
     if (this.#revocations.size === 0) return;
     if (mayHaveRestarted) this.#sendAll(peer, { wantsYours: true });
-    else this.#ports.send(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
+    else this.#parts.network.sendRevocations(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
   }
 
   onMessage(from: NodeId, m: RevocationMessage): void {
     switch (m.type) {
       case 'revocations': {
         const added = this.#revocations.merge(m.items);
-        if (added.length > 0) this.#ports.apply(added);
+        if (added.length > 0) this.#apply(added);
         if (m.req > 0)
-          this.#ports.whenApplied(() => this.#ports.send(from, { type: 'revocations-merged', req: m.req }));
+          this.#parts.enforcement.whenDone(() =>
+            this.#parts.network.sendRevocations(from, { type: 'revocations-merged', req: m.req }),
+          );
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }
@@ -116,12 +123,13 @@ export class RevocationSpread {
     if (now < this.#nextDigestAt || this.#revocations.size === 0) return;
     this.#nextDigestAt = now + REVOKE_TIMES.digestMs;
     const { digest } = this.#revocations;
-    for (const peer of this.#ports.linked()) this.#ports.send(peer, { type: 'revocations-digest', digest });
+    for (const peer of this.#parts.network.linked)
+      this.#parts.network.sendRevocations(peer, { type: 'revocations-digest', digest });
   }
 
   /** Waits for no confirmation, so `req` is 0. */
   #sendAll(to: NodeId, { wantsYours }: { wantsYours: boolean }): void {
-    this.#ports.send(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
+    this.#parts.network.sendRevocations(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
   }
 
   #onMerged(from: NodeId, req: number): void {

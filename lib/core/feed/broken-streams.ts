@@ -6,7 +6,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
-import type { FeedPorts } from './ports.js';
+import type { FeedParts } from './parts.js';
 
 export class BrokenStreams {
   readonly #feeds: ReadonlyMap<string, Feed>;
@@ -18,7 +18,7 @@ export class BrokenStreams {
   #needsPass = false;
   readonly #checkAll: (budget: number) => void;
 
-  constructor(slices: FeedPorts['slices'], feeds: ReadonlyMap<string, Feed>, onBroken: (feed: Feed) => void) {
+  constructor(slices: FeedParts['slices'], feeds: ReadonlyMap<string, Feed>, onBroken: (feed: Feed) => void) {
     this.#feeds = feeds;
     this.#onBroken = onBroken;
     this.#checkAll = slices.job(() => this.#checkInSteps());

@@ -14,7 +14,7 @@ import type { ReadRequest, ReadResult } from '../history/local-reads.js';
 import { COST, type Work } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
-import type { FeedPorts } from './ports.js';
+import type { FeedParts } from './parts.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
 
@@ -27,7 +27,7 @@ export interface FeedControl {
 }
 
 export class ReaderCatchUp {
-  readonly #ports: FeedPorts;
+  readonly #parts: FeedParts;
   readonly #feeds: FeedControl;
   /** Feeds whose live readers have entries that the owner lacks, and since when a new reader waits for these. */
   readonly #aheadOfOwner = new WeakMap<Feed, number>();
@@ -37,8 +37,8 @@ export class ReaderCatchUp {
   readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
   #entriesSent = 0;
 
-  constructor(ports: FeedPorts, feeds: FeedControl) {
-    this.#ports = ports;
+  constructor(parts: FeedParts, feeds: FeedControl) {
+    this.#parts = parts;
     this.#feeds = feeds;
   }
 
@@ -54,7 +54,7 @@ export class ReaderCatchUp {
     // the pass that is under way has left some readers behind already, so another must follow
     if (this.#continuing.has(feed)) return this.#feeds.revisit(feed);
     this.#continuing.add(feed);
-    this.#ports.slices.start(this.#continueInSteps(feed));
+    this.#parts.slices.start(this.#continueInSteps(feed));
   }
 
   *#continueInSteps(feed: Feed): Work {
@@ -62,7 +62,7 @@ export class ReaderCatchUp {
       yield* visitInSteps(feed.laggingReaders, (reader) => {
         const before = this.#entriesSent;
         this.#keepStart(feed, reader);
-        this.continue(feed, reader, this.#ports.slices.now);
+        this.continue(feed, reader, this.#parts.slices.now);
         return COST.channel + COST.item * (this.#entriesSent - before);
       });
     } finally {
@@ -84,7 +84,7 @@ export class ReaderCatchUp {
     reader.state = 'catching';
     if (feed.upstream.kind === 'remote') return this.#readFromOwner(feed, reader, feed.upstream.node, now);
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
-      const result = this.#ports.read(feed.channel, nextRead(reader, now), now);
+      const result = this.#parts.localReads.read(feed.channel, nextRead(reader, now), now);
       if (result === null) break;
       this.#onRead(feed, reader, result, true, now);
       if ((reader.state as FeedReader['state']) !== 'catching' || (result.complete && result.isSearching)) return;
@@ -99,7 +99,7 @@ export class ReaderCatchUp {
   }
 
   #knowsHead(feed: Feed): boolean {
-    return feed.upstream.kind === 'remote' || this.#ports.isReadable(feed.channel);
+    return feed.upstream.kind === 'remote' || this.#parts.channels.isReadable(feed.channel);
   }
 
   #startAtHead(feed: Feed, reader: FeedReader): void {
@@ -113,7 +113,7 @@ export class ReaderCatchUp {
     if (reader.pendingRead > 0) return;
     const onEnd = (result: ReadResult | null, endedAt: number): void =>
       this.#onRemoteRead(feed, reader, node, result, endedAt);
-    const { remoteReads } = this.#ports;
+    const { remoteReads } = this.#parts;
     reader.pendingRead = remoteReads.read(node, feed.channel, nextRead(reader, now), onEnd, now);
   }
 

@@ -3,10 +3,12 @@
  * is refused asks again only after a pause, and its readers would wait that much longer.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
-import type { RoutingMessage } from '../../wire/routing.js';
-import { COST, type Slices } from '../slices.js';
-
-export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
+import type { Basics } from '../basics.js';
+import type { Channels } from '../channel/channels.js';
+import type { Placement } from '../placement.js';
+import type { ChannelPresence } from '../presence/presence.js';
+import { COST } from '../slices.js';
+import type { Interest, PeerReaders } from './peer-readers.js';
 
 /** Further ones are refused. */
 const WAITING_MAX = 100_000;
@@ -16,16 +18,11 @@ const RECHECK_MS = 100;
 /** Up to this many streams start at once when their channels become readable. The others follow in slices. */
 const STREAMS_AT_ONCE = 8;
 
-export interface EarlyInterestsPorts {
-  readonly slices: Pick<Slices, 'job' | 'now'>;
-  slotOf(channel: string): Slot;
-  isTakingOver(slot: Slot): boolean;
-  /** This node owns the slot, or will when a node has finished joining or leaving. */
-  isOwnerNowOrNext(slot: Slot): boolean;
-  isReadable(channel: string): boolean;
-  hurry(slot: Slot, now: number): void;
-  /** Starts the stream, or refuses it. */
-  handle(from: NodeId, interest: Interest, now: number): void;
+export interface EarlyInterestsParts extends Pick<Basics, 'self' | 'slices'> {
+  readonly placement: Pick<Placement, 'slotOf' | 'nextTable'>;
+  readonly channels: Pick<Channels, 'owns' | 'serves' | 'isReadable' | 'hurry'>;
+  readonly peerReaders: Pick<PeerReaders, 'onInterest'>;
+  readonly presence: Pick<ChannelPresence, 'onInterest'>;
 }
 
 interface Waiting {
@@ -35,7 +32,7 @@ interface Waiting {
 }
 
 export class EarlyInterests {
-  readonly #ports: EarlyInterestsPorts;
+  readonly #parts: EarlyInterestsParts;
   /** By slot, then by `keyOf`. */
   readonly #waiting = new Map<Slot, Map<string, Waiting>>();
   /** Slots with a publish, or with a request that waits for more than the takeover. They go first: most others have nothing to deliver. */
@@ -46,33 +43,34 @@ export class EarlyInterests {
   readonly #release: (budget: number) => void;
   readonly #releaseFirst: (budget: number) => void;
 
-  constructor(ports: EarlyInterestsPorts) {
-    this.#ports = ports;
-    this.#release = ports.slices.job(() => this.#releaseAll());
-    this.#releaseFirst = ports.slices.job(() => this.#releaseBusy());
+  constructor(parts: EarlyInterestsParts) {
+    this.#parts = parts;
+    this.#release = parts.slices.job(() => this.#releaseAll());
+    this.#releaseFirst = parts.slices.job(() => this.#releaseBusy());
   }
 
   onInterest(from: NodeId, interest: Interest, now: number): void {
     this.onDrop(from, interest.channel);
-    const slot = this.#ports.slotOf(interest.channel);
-    if (!this.#isEarly(slot, interest, 0) || this.#size >= WAITING_MAX) return this.#ports.handle(from, interest, now);
+    const slot = this.#parts.placement.slotOf(interest.channel);
+    if (!this.#isEarly(slot, interest, 0) || this.#size >= WAITING_MAX) return this.#handle(from, interest, now);
     const ofSlot = this.#waiting.get(slot) ?? new Map();
     this.#waiting.set(slot, ofSlot.set(keyOf(from, interest.channel), { from, interest, since: now }));
     this.#size++;
-    if (!this.#ports.isTakingOver(slot)) this.#busy.add(slot);
-    this.#ports.hurry(slot, now);
+    if (!this.#isTakingOver(slot)) this.#busy.add(slot);
+    this.#parts.channels.hurry(slot, now);
   }
 
   /** Links keep the order, so whatever waits is older than the peer's drop. */
   onDrop(from: NodeId, channel: string): void {
-    if (this.#size > 0 && this.#waiting.get(this.#ports.slotOf(channel))?.delete(keyOf(from, channel))) this.#size--;
+    if (this.#size > 0 && this.#waiting.get(this.#parts.placement.slotOf(channel))?.delete(keyOf(from, channel)))
+      this.#size--;
   }
 
   onPublish(slot: Slot): void {
     if (this.#size === 0 || !this.#mayHaveWaiting(slot)) return;
     this.#busy.add(slot);
     // in a slice, because a stream must not start while entries are being stored
-    if (!this.#ports.isTakingOver(slot)) this.#releaseFirst(0);
+    if (!this.#isTakingOver(slot)) this.#releaseFirst(0);
   }
 
   onPeerReset(peer: NodeId): void {
@@ -105,7 +103,7 @@ export class EarlyInterests {
         yield* this.#releaseSlot(slot);
         if (ofSlot.size === 0) this.#waiting.delete(slot);
         // a request may have come before the table that gave this node the slot
-        else this.#ports.hurry(slot, this.#ports.slices.now);
+        else this.#parts.channels.hurry(slot, this.#parts.slices.now);
       }
     }
   }
@@ -119,13 +117,13 @@ export class EarlyInterests {
 
   /** Requests wait in the slot, or would if they came now. */
   #mayHaveWaiting(slot: Slot): boolean {
-    return this.#ports.isTakingOver(slot) || (this.#waiting.get(slot)?.size ?? 0) > 0;
+    return this.#isTakingOver(slot) || (this.#waiting.get(slot)?.size ?? 0) > 0;
   }
 
   *#releaseSlot(slot: Slot): Generator<number, void> {
     for (const waiting of this.#waiting.get(slot)?.values() ?? []) {
-      if (this.#ports.isTakingOver(slot)) break;
-      yield this.#releaseIfDue(slot, waiting, this.#ports.slices.now);
+      if (this.#isTakingOver(slot)) break;
+      yield this.#releaseIfDue(slot, waiting, this.#parts.slices.now);
     }
     yield COST.glance;
   }
@@ -134,13 +132,25 @@ export class EarlyInterests {
   #releaseIfDue(slot: Slot, { from, interest, since }: Waiting, now: number): number {
     if (this.#isEarly(slot, interest, now - since)) return COST.glance;
     this.onDrop(from, interest.channel);
-    this.#ports.handle(from, interest, now);
+    this.#handle(from, interest, now);
     return COST.send;
   }
 
   #isEarly(slot: Slot, { channel }: Interest, waitedMs: number): boolean {
-    if (this.#ports.isTakingOver(slot)) return true;
-    return waitedMs < WAIT_MS && this.#ports.isOwnerNowOrNext(slot) && !this.#ports.isReadable(channel);
+    if (this.#isTakingOver(slot)) return true;
+    const { channels, placement, self } = this.#parts;
+    const isOwnerNowOrNext = channels.owns(slot) || placement.nextTable?.ownerOf(slot) === self;
+    return waitedMs < WAIT_MS && isOwnerNowOrNext && !channels.isReadable(channel);
+  }
+
+  #isTakingOver(slot: Slot): boolean {
+    return this.#parts.channels.owns(slot) && !this.#parts.channels.serves(slot);
+  }
+
+  /** Starts the stream, or refuses it. */
+  #handle(from: NodeId, interest: Interest, now: number): void {
+    this.#parts.peerReaders.onInterest(from, interest, now);
+    this.#parts.presence.onInterest(from, interest.channel, interest.after !== 'now', now);
   }
 }
 

@@ -19,7 +19,7 @@ import { ReaderCatchUp } from './catch-up.js';
 import { Feed, LOCAL } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
 import { MovedFeeds } from './moved-feeds.js';
-import type { FeedPorts } from './ports.js';
+import type { FeedParts } from './parts.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
 
@@ -29,7 +29,7 @@ type FeedMessage = Extract<
 >;
 
 export class Feeds {
-  readonly #ports: FeedPorts;
+  readonly #parts: FeedParts;
   readonly #feeds = new Map<string, Feed>();
   /** Feeds to check again later: without a source, or with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
@@ -48,10 +48,10 @@ export class Feeds {
   readonly #revisitAll: (budget: number) => void;
   readonly #openDue: (budget: number) => void;
 
-  constructor(ports: FeedPorts) {
-    this.#ports = ports;
-    this.#fanOut = { slices: ports.slices, waitingBytes: 0 };
-    this.#catchUp = new ReaderCatchUp(ports, {
+  constructor(parts: FeedParts) {
+    this.#parts = parts;
+    this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
+    this.#catchUp = new ReaderCatchUp(parts, {
       revisit: (feed) => void this.#toRevisit.add(feed),
       restartFrom: (feed, cursor) => this.#restartFrom(feed, cursor),
       reopen: (feed, now) => {
@@ -59,13 +59,13 @@ export class Feeds {
         this.#open(feed, now);
       },
     });
-    this.#moved = new MovedFeeds(ports, {
+    this.#moved = new MovedFeeds(parts, {
       leaveSource: (feed) => this.#leaveSource(feed),
       revisit: (feed) => this.#revisit(feed, this.#now),
     });
-    this.#broken = new BrokenStreams(ports.slices, this.#feeds, (feed) => this.#onStreamBroken(feed));
-    this.#revisitAll = ports.slices.job(() => this.#revisitInSteps());
-    this.#openDue = ports.slices.job(() => this.#openInSteps());
+    this.#broken = new BrokenStreams(parts.slices, this.#feeds, (feed) => this.#onStreamBroken(feed));
+    this.#revisitAll = parts.slices.job(() => this.#revisitInSteps());
+    this.#openDue = parts.slices.job(() => this.#openInSteps());
   }
 
   get size(): number {
@@ -76,7 +76,7 @@ export class Feeds {
   attach(reader: FeedReader, now: number): void {
     let feed = this.#checked(reader.channel);
     if (feed === undefined) {
-      feed = new Feed(reader.channel, this.#ports.slotOf(reader.channel), this.#fanOut);
+      feed = new Feed(reader.channel, this.#parts.placement.slotOf(reader.channel), this.#fanOut);
       this.#feeds.set(reader.channel, feed);
     }
     reader.state = 'waiting';
@@ -88,7 +88,7 @@ export class Feeds {
 
   detach(reader: FeedReader): void {
     const feed = this.#feeds.get(reader.channel);
-    this.#ports.remoteReads.cancel(reader.pendingRead);
+    this.#parts.remoteReads.cancel(reader.pendingRead);
     reader.pendingRead = 0;
     if (feed === undefined) return;
     feed.remove(reader);
@@ -125,7 +125,7 @@ export class Feeds {
       visit: ({ channel, upstream }, add) => {
         if (upstream.kind === 'remote') add(upstream.node, { channel, streamId: upstream.streamId });
       },
-      send: (owner, items) => this.#ports.send(owner, { type: 'interest-renew', items }),
+      send: (owner, items) => this.#parts.network.sendRouting(owner, { type: 'interest-renew', items }),
     });
   }
 
@@ -163,7 +163,7 @@ export class Feeds {
     const feed = this.#checked(channel);
     if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
     // a feed of this node's own channel must not read while entries are being stored
-    if (this.#ports.ownerOf(feed.slot) !== this.#ports.self) this.#open(feed, now);
+    if (this.#parts.placement.ownerOf(feed.slot) !== this.#parts.self) this.#open(feed, now);
   }
 
   /** Someone wants to know who reads the channel, so its feed must not wait in the queue. */
@@ -250,7 +250,7 @@ export class Feeds {
   }
 
   get #now(): number {
-    return this.#ports.slices.now;
+    return this.#parts.slices.now;
   }
 
   *#revisitInSteps(): Generator<number, void> {
@@ -264,7 +264,7 @@ export class Feeds {
     const { upstream } = feed;
     const readers = feed.laggingReaders.size;
     if (feed.isEstablished) this.#catchUp.continueAll(feed);
-    else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#ports.serves(feed.slot)))
+    else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#parts.channels.serves(feed.slot)))
       this.#openOrQueue(feed, now);
     else if (upstream.kind === 'requested' && isOverdue(upstream, now)) this.#retryLater(feed, now, upstream.backoffMs);
     else {
@@ -326,15 +326,15 @@ export class Feeds {
 
   #openOrQueue(feed: Feed, now: number): void {
     if (!this.#mayQueue(feed)) return this.#open(feed, now);
-    this.#queue.add(feed, this.#ports.ownerOf(feed.slot), !this.#ports.isTracked(feed.channel), now);
+    this.#queue.add(feed, this.#parts.placement.ownerOf(feed.slot), !this.#parts.presence.isTracked(feed.channel), now);
     this.#openDue(0);
   }
 
   /** A moved feed can wait if its readers have started, and this node would notice a stored message for them. */
   #mayQueue({ channel, slot, cursor, lastOwner, hadEphemeral, liveReaders, laggingReaders }: Feed): boolean {
-    const owner = this.#ports.ownerOf(slot);
-    if (owner === this.#ports.self || owner === lastOwner || hadEphemeral || laggingReaders.size > 0) return false;
-    if (!this.#ports.holdsCopy(slot) || this.#ports.hasNews(channel, cursor)) return false;
+    const owner = this.#parts.placement.ownerOf(slot);
+    if (owner === this.#parts.self || owner === lastOwner || hadEphemeral || laggingReaders.size > 0) return false;
+    if (!this.#parts.placement.isHolder(slot) || this.#parts.localReads.hasNews(channel, cursor)) return false;
     return liveReaders.first.every((reader) => reader.isClient);
   }
 
@@ -353,17 +353,17 @@ export class Feeds {
   #open(feed: Feed, now: number): void {
     if (feed.upstream.kind === 'requested') return;
     this.#queue.delete(feed);
-    if (this.#ports.serves(feed.slot)) return this.#openLocal(feed, now);
-    const owner = this.#ports.ownerOf(feed.slot);
-    this.#ports.hurry(feed.slot, now);
+    if (this.#parts.channels.serves(feed.slot)) return this.#openLocal(feed, now);
+    const owner = this.#parts.placement.ownerOf(feed.slot);
+    this.#parts.channels.hurry(feed.slot, now);
     // the slot has no owner, or this node is still taking it over
-    if (owner === undefined || owner === this.#ports.self) return this.#retryLater(feed, now, FEED_TIMES.retryMs);
+    if (owner === undefined || owner === this.#parts.self) return this.#retryLater(feed, now, FEED_TIMES.retryMs);
     const backoffMs = feed.upstream.kind === 'none' ? feed.upstream.backoffMs : 0;
     const streamId = ++this.#lastStreamId;
     this.#broken.onRequested(owner, streamId);
     feed.upstream = { kind: 'requested', node: owner, streamId, requestedAt: now, backoffMs };
     const after = feed.liveReaders.size === 0 ? 'now' : formatPosition(feed.cursor);
-    this.#ports.send(owner, { type: 'interest', channel: feed.channel, streamId, after });
+    this.#parts.network.sendRouting(owner, { type: 'interest', channel: feed.channel, streamId, after });
     this.#requested.delete(feed);
     this.#requested.add(feed);
   }
@@ -372,10 +372,10 @@ export class Feeds {
   #openLocal(feed: Feed, now: number): void {
     feed.upstream = LOCAL;
     feed.restartLive(() => void this.#toRevisit.add(feed));
-    this.#restartFrom(feed, this.#ports.head(feed.channel));
-    feed.hasEnded = this.#ports.hasEnded(feed.channel);
+    this.#restartFrom(feed, this.#parts.localReads.head(feed.channel));
+    feed.hasEnded = this.#parts.localReads.hasEnded(feed.channel);
     this.#catchUp.onEstablished(feed);
-    if (feed.interruptedAt >= 0) this.#ports.onFeedMovedHere(feed.channel, now);
+    if (feed.interruptedAt >= 0) this.#parts.presence.onFeedMovedHere(feed.channel, now);
   }
 
   /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
@@ -397,7 +397,11 @@ export class Feeds {
     const { upstream } = feed;
     this.#queue.delete(feed);
     if (upstream.kind === 'remote' || upstream.kind === 'requested') {
-      this.#ports.send(upstream.node, { type: 'interest-drop', channel: feed.channel, streamId: upstream.streamId });
+      this.#parts.network.sendRouting(upstream.node, {
+        type: 'interest-drop',
+        channel: feed.channel,
+        streamId: upstream.streamId,
+      });
     }
     feed.upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
   }

@@ -5,7 +5,7 @@
 
 import { COST } from '../slices.js';
 import type { Feed } from './feed.js';
-import type { FeedPorts } from './ports.js';
+import type { FeedParts } from './parts.js';
 
 const FEEDS_AT_ONCE = 200;
 const FEEDS_PER_STEP = 32;
@@ -18,17 +18,17 @@ export interface MovedFeedsControl {
 }
 
 export class MovedFeeds {
-  readonly #ports: FeedPorts;
+  readonly #parts: FeedParts;
   readonly #feeds: MovedFeedsControl;
   #unchecked: Iterator<Feed> = [].values();
   /** Feeds that are added meanwhile need no check, so the count ends it. */
   #left = 0;
   readonly #checkRest: () => void;
 
-  constructor(ports: FeedPorts, feeds: MovedFeedsControl) {
-    this.#ports = ports;
+  constructor(parts: FeedParts, feeds: MovedFeedsControl) {
+    this.#parts = parts;
     this.#feeds = feeds;
-    this.#checkRest = ports.slices.job(() => this.#checkInSteps());
+    this.#checkRest = parts.slices.job(() => this.#checkInSteps());
   }
 
   get isChecking(): boolean {
@@ -72,7 +72,7 @@ export class MovedFeeds {
   }
 
   #hasMoved({ upstream, slot }: Feed): boolean {
-    if (upstream.kind === 'local') return !this.#ports.serves(slot);
-    return upstream.kind === 'none' || upstream.node !== this.#ports.ownerOf(slot);
+    if (upstream.kind === 'local') return !this.#parts.channels.serves(slot);
+    return upstream.kind === 'none' || upstream.node !== this.#parts.placement.ownerOf(slot);
   }
 }

@@ -9,10 +9,11 @@ import { formatPosition, type Position, parsePosition } from '../../wire/positio
 import type { RoutingMessage } from '../../wire/routing.js';
 import { COST } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
-import type { Interest } from './early-interests.js';
 import type { Feeds } from './feeds.js';
-import type { FeedPorts } from './ports.js';
+import type { FeedParts } from './parts.js';
 import { FeedReader } from './reader.js';
+
+export type Interest = Extract<RoutingMessage, { type: 'interest' }>;
 
 export const LEASE = {
   /** How often a peer renews its leases. */
@@ -20,6 +21,10 @@ export const LEASE = {
   /** A lease that was not renewed for this long ends. */
   endsMs: 30_000,
 } as const;
+
+export interface PeerReadersParts extends FeedParts {
+  readonly feeds: Feeds;
+}
 
 /** The streams on one link, by channel. */
 interface LinkStreams {
@@ -97,37 +102,35 @@ class PeerReader extends FeedReader {
   }
 
   #sendOnLink(message: RoutingMessage): void {
-    if (!this.link.isBroken) this.#parent.ports.send(this.link.peer, message);
+    if (!this.link.isBroken) this.#parent.parts.network.sendRouting(this.link.peer, message);
   }
 }
 
 export class PeerReaders {
-  readonly ports: FeedPorts;
+  readonly parts: PeerReadersParts;
   /** Readers with entries to send at the end of this turn. */
   readonly toFlush: PeerReader[] = [];
-  readonly #feeds: Feeds;
   readonly #links = new Map<NodeId, LinkStreams>();
   #checkAt = 0;
   readonly #checkLeases: (budget: number) => void;
 
-  constructor(ports: FeedPorts, feeds: Feeds) {
-    this.ports = ports;
-    this.#feeds = feeds;
-    this.#checkLeases = ports.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
+  constructor(parts: PeerReadersParts) {
+    this.parts = parts;
+    this.#checkLeases = parts.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {
     const earlier = this.#readerOf(from, m.channel);
     if (earlier !== undefined) this.detach(earlier);
-    if (!this.ports.isReadable(m.channel)) {
-      this.ports.send(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
+    if (!this.parts.channels.isReadable(m.channel)) {
+      this.parts.network.sendRouting(from, { type: 'feed-end', channel: m.channel, streamId: m.streamId });
       return;
     }
     const link = this.#links.get(from) ?? { peer: from, readers: new Map<string, PeerReader>(), isBroken: false };
     this.#links.set(from, link);
     const reader = new PeerReader(this, link, m, now);
     link.readers.set(m.channel, reader);
-    this.#feeds.attach(reader, now);
+    this.parts.feeds.attach(reader, now);
   }
 
   /** Nodes with readers of the channel. */
@@ -144,7 +147,7 @@ export class PeerReaders {
     for (const { channel, streamId } of items) {
       const reader = this.#readerOf(from, channel);
       if (reader?.streamId === streamId) reader.renewedAt = now;
-      else this.ports.send(from, { type: 'feed-end', channel, streamId });
+      else this.parts.network.sendRouting(from, { type: 'feed-end', channel, streamId });
     }
   }
 
@@ -158,14 +161,14 @@ export class PeerReaders {
     if (link === undefined) return;
     this.#links.delete(peer);
     link.isBroken = true;
-    this.ports.slices.start(this.#detachAll(link));
+    this.parts.slices.start(this.#detachAll(link));
   }
 
   detach(reader: PeerReader): void {
     const { readers } = reader.link;
     if (readers.get(reader.channel) !== reader) return;
     readers.delete(reader.channel);
-    this.#feeds.detach(reader);
+    this.parts.feeds.detach(reader);
   }
 
   flush(): void {
@@ -180,7 +183,7 @@ export class PeerReaders {
   }
 
   *#renewAndExpire(now: number): Generator<number, void> {
-    yield* this.#feeds.renewLeases();
+    yield* this.parts.feeds.renewLeases();
     for (const { readers } of this.#links.values()) {
       for (const reader of [...readers.values()]) {
         if (now > reader.renewedAt + LEASE.endsMs) this.detach(reader);

@@ -4,12 +4,16 @@ import { parseAfter, parseBefore, parseState } from '../../wire/after.js';
 import type { GapReason } from '../../wire/client.js';
 import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
-import type { NodeId, Slot } from '../../wire/ids.js';
+import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { EMPTY_POSITION, formatPosition, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { HistoryResult, QueryOptions, ResultCallback } from '../api.js';
+import type { Basics } from '../basics.js';
+import type { Channels } from '../channel/channels.js';
+import type { PeerNetwork } from '../peer-network.js';
+import type { Placement } from '../placement.js';
 import { type Entry, positionAfter } from '../types.js';
 import type { LocalReads, ReadResult } from './local-reads.js';
 import type { RemoteReads } from './remote-reads.js';
@@ -30,17 +34,12 @@ const TOO_FEW_NODES = failure(
     'start another node, or restart this one with --when-short accept',
 );
 
-export interface HistoryQueriesPorts {
-  readonly self: NodeId;
+export interface HistoryParts extends Basics {
+  readonly network: PeerNetwork;
+  readonly placement: Placement;
+  readonly channels: Channels;
+  readonly localReads: LocalReads;
   readonly remoteReads: RemoteReads;
-  send(to: NodeId, message: RoutingMessage): void;
-  slotOf(channel: string): Slot;
-  ownerOf(slot: Slot): NodeId | undefined;
-  serves(slot: Slot): boolean;
-  hurry(slot: Slot, now: number): void;
-  readonly localReads: Pick<LocalReads, 'read' | 'latest' | 'state' | 'deliveryCheck' | 'hasLease'>;
-  /** Too few nodes are alive for any commit. */
-  isShort(): boolean;
 }
 
 /** After answers with this many bytes, other reads wait for the next tick, to avoid blocking the node. */
@@ -77,14 +76,14 @@ interface DelayedRead {
 type Read = Extract<RoutingMessage, { type: 'read' }>;
 
 export class HistoryQueries {
-  readonly #ports: HistoryQueriesPorts;
+  readonly #parts: HistoryParts;
   readonly #queries = new Set<HistoryQuery>();
   #delayed: DelayedRead[] = [];
   /** When to answer reads that `ANSWER_BATCH_BYTES` delayed. */
   #continueAt = Number.POSITIVE_INFINITY;
 
-  constructor(ports: HistoryQueriesPorts) {
-    this.#ports = ports;
+  constructor(parts: HistoryParts) {
+    this.#parts = parts;
   }
 
   /** `after`: where to read, as in wire/after.ts; '' for the latest messages. */
@@ -122,13 +121,13 @@ export class HistoryQueries {
   // another node asks this one
 
   onRead(from: NodeId, m: Read, now: number): void {
-    this.#ports.hurry(this.#ports.slotOf(m.channel), now);
+    this.#parts.channels.hurry(this.#parts.placement.slotOf(m.channel), now);
     this.#whenDelivered(from, m.channel, (readAt) => this.#answerRead(from, m, readAt), now);
   }
 
   /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
   #whenDelivered(from: NodeId | null, channel: string, answer: DelayedRead['answer'], now: number): void {
-    const isDelivered = this.#ports.localReads.deliveryCheck(channel);
+    const isDelivered = this.#parts.localReads.deliveryCheck(channel);
     if (isDelivered === null) answer(now);
     else this.#delayed.push({ from, isDelivered, deadlineAt: now + QUERY_TIMES.deliveryWaitMs, answer });
   }
@@ -165,10 +164,10 @@ export class HistoryQueries {
         complete: false,
         isSearching: false,
       };
-      this.#ports.send(from, { ...header, ...notOwner });
+      this.#parts.network.sendRouting(from, { ...header, ...notOwner });
       return 0;
     }
-    this.#ports.send(from, {
+    this.#parts.network.sendRouting(from, {
       ...header,
       owner: true,
       gap: result.gap && { reason: result.gap.reason, position: formatPosition(result.gap.position) },
@@ -201,27 +200,27 @@ export class HistoryQueries {
   /** Does the next read, here or at the owner. */
   #readNext(query: HistoryQuery, now: number): void {
     if (!this.#mayContinue(query)) return;
-    const slot = this.#ports.slotOf(query.channel);
-    if (this.#ports.serves(slot)) {
+    const slot = this.#parts.placement.slotOf(query.channel);
+    if (this.#parts.channels.serves(slot)) {
       query.retryAt = Number.POSITIVE_INFINITY;
       return this.#whenDelivered(null, query.channel, (readAt) => this.#readHere(query, readAt), now);
     }
-    this.#ports.hurry(slot, now);
-    const owner = this.#ports.ownerOf(slot);
+    this.#parts.channels.hurry(slot, now);
+    const owner = this.#parts.placement.ownerOf(slot);
     // no owner, or this node is still taking over the slot
-    if (owner === undefined || owner === this.#ports.self) return retryLater(query, now);
+    if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
     query.retryAt = Number.POSITIVE_INFINITY;
     const onEnd = (result: ReadResult | null, endedAt: number): void => {
       if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
     };
-    this.#ports.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
+    this.#parts.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
   }
 
   #readHere(query: HistoryQuery, now: number): number {
     const bytesBefore = query.bytes;
     for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
       const result = this.#read(query.channel, nextRead(query), now);
-      if (result === null && this.#ports.isShort()) readsOn = this.#end(query, TOO_FEW_NODES);
+      if (result === null && this.#parts.channels.copies.refusesPublishes) readsOn = this.#end(query, TOO_FEW_NODES);
       else readsOn = this.#addResult(query, result, now);
       // many deleted messages lie ahead, and other channels are served first
       if (readsOn && result!.entries.length === 0 && result!.gap === null) {
@@ -284,7 +283,7 @@ export class HistoryQueries {
     now: number,
   ): ReadResult | null {
     const { after, limit, waitedMs, isEdited } = request;
-    const { localReads } = this.#ports;
+    const { localReads } = this.#parts;
     if (!localReads.hasLease(now)) return null;
     if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
     const version = parseState(after);
@@ -300,7 +299,7 @@ export class HistoryQueries {
 
   /** The result's position is that of its oldest message, because the next page comes before that one. */
   #readBefore(channel: string, before: string, limit: number): ReadResult | null {
-    const result = this.#ports.localReads.latest(
+    const result = this.#parts.localReads.latest(
       channel,
       Math.min(limit, LIMITS.historyMessagesMax),
       parsePosition(before),

@@ -101,6 +101,11 @@ export class LocalReads {
     return this.#channels.lease.isValid(now);
   }
 
+  hasEnded(name: string): boolean {
+    return this.#store.channel(name)?.hasDeliveredEnd ?? false;
+  }
+
+  /** The position after all delivered messages of the channel. */
   head(name: string): Position {
     return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
   }

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
+import type { PeerNetwork } from '../peer-network.js';
 import type { ReadRequest, ReadResult } from './local-reads.js';
 
 /** An unanswered read ends with null after this time, and the caller may retry. */
@@ -20,12 +21,12 @@ interface PendingRead {
 }
 
 export class RemoteReads {
-  readonly #send: (to: NodeId, message: RoutingMessage) => void;
+  readonly #network: Pick<PeerNetwork, 'sendRouting'>;
   readonly #pending = new Map<number, PendingRead>();
   #lastNumber = 0;
 
-  constructor(send: (to: NodeId, message: RoutingMessage) => void) {
-    this.#send = send;
+  constructor(network: Pick<PeerNetwork, 'sendRouting'>) {
+    this.#network = network;
   }
 
   /** Returns the number to `cancel` it with. */
@@ -33,7 +34,7 @@ export class RemoteReads {
     const req = ++this.#lastNumber;
     this.#pending.set(req, { to, channel, deadlineAt: now + READ_TIMEOUT_MS, onEnd });
     const from = typeof after === 'string' ? after : formatPosition(after);
-    this.#send(to, { type: 'read', req, channel, after: from, ...amounts });
+    this.#network.sendRouting(to, { type: 'read', req, channel, after: from, ...amounts });
     return req;
   }
 

@@ -8,7 +8,7 @@ import { Deque } from '../memory/deque.js';
 import { isVisibleClient } from './census.js';
 import type { EndedReader } from './ended-readers.js';
 import type { ReaderStates } from './reader-states.js';
-import type { ClientReader, Ending } from './types.js';
+import type { ClientReader, ConnectionEnd } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
 
@@ -95,7 +95,7 @@ export class LocalReaders {
   }
 
   /** The connection has ended, but the reader may come back with another one. */
-  onDisconnect(reader: ClientReader, now: number, ending: Ending): void {
+  onDisconnect(reader: ClientReader, now: number, ending: ConnectionEnd): void {
     const { user } = reader.session;
     const goneAt = now + TIMEOUTS.goneMs;
     if (user !== '') {

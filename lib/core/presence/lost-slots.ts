@@ -5,15 +5,13 @@
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage } from '../../wire/presence.js';
 import { COST } from '../slices.js';
-import type { PresencePorts } from './ports.js';
+import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
 
 export type Told = Extract<PresenceMessage, { type: 'told' }>;
 
-export interface LostSlotsPorts extends Pick<PresencePorts, 'self' | 'slices' | 'send' | 'ownerOf'> {
-  /** Emits no more events of the slot, and returns what the app knows of it. */
-  giveUp(slot: Slot, lostAt: number): Told;
-}
+/** Stops the events of the slot, and returns what the app knows of it. */
+type GiveUp = (slot: Slot, lostAt: number) => Told;
 
 interface Loss {
   readonly at: number;
@@ -22,7 +20,8 @@ interface Loss {
 }
 
 export class LostSlots {
-  readonly #ports: LostSlotsPorts;
+  readonly #parts: PresenceParts;
+  readonly #giveUp: GiveUp;
   readonly #toGiveUp = new Map<Slot, Loss>();
   /**
    * Messages for the new owners. They wait for the repair, because the table may change several times. `prepared`: the node that
@@ -33,13 +32,14 @@ export class LostSlots {
   #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
   readonly #giveUpRest: () => void;
 
-  constructor(ports: LostSlotsPorts) {
-    this.#ports = ports;
-    this.#giveUpRest = ports.slices.job(() => this.#giveUpInSteps());
+  constructor(parts: PresenceParts, giveUp: GiveUp) {
+    this.#giveUp = giveUp;
+    this.#parts = parts;
+    this.#giveUpRest = parts.slices.job(() => this.#giveUpInSteps());
   }
 
   add(slot: Slot, isPrepared: boolean, now: number): void {
-    this.#toGiveUp.set(slot, { at: now, prepared: isPrepared ? this.#ports.ownerOf(slot) : undefined });
+    this.#toGiveUp.set(slot, { at: now, prepared: isPrepared ? this.#parts.placement.ownerOf(slot) : undefined });
     this.#giveUpRest();
   }
 
@@ -48,7 +48,7 @@ export class LostSlots {
     const loss = this.#toGiveUp.get(slot);
     if (loss === undefined) return 0;
     this.#toGiveUp.delete(slot);
-    const told = this.#ports.giveUp(slot, loss.at);
+    const told = this.#giveUp(slot, loss.at);
     this.#passOn(told, loss.prepared);
     return COST.check + COST.update * told.channels.length;
   }
@@ -68,9 +68,9 @@ export class LostSlots {
   handOver(now: number): void {
     this.giveUpAll();
     for (const { told, prepared } of this.#toHandOver.splice(0)) {
-      const to = this.#ports.ownerOf(told.slot) ?? this.#ports.self;
+      const to = this.#parts.placement.ownerOf(told.slot) ?? this.#parts.self;
       if (to === prepared) continue;
-      this.#ports.send(to, told);
+      this.#parts.send(to, told);
       this.#handedOver.push({ told, to, until: now + PRESENCE_TIMES.leaseMs });
     }
   }
@@ -89,7 +89,7 @@ export class LostSlots {
     // the last `follow` may be older than the last events
     for (const { channel, unconfirmed: subjects } of told.channels) {
       if (subjects.length > 0)
-        this.#ports.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
+        this.#parts.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });
     }
   }
 }

@@ -10,8 +10,10 @@ import { COST } from '../slices.js';
 import { EventQueue } from './event-queue.js';
 import { LostSlots, type Told } from './lost-slots.js';
 import { type ChannelListener, ObservedChannel } from './observed-channel.js';
-import type { PresencePorts } from './ports.js';
-import type { RosterReader } from './roster-view.js';
+import type { PresenceParts } from './parts.js';
+import { ANY_LIST } from './roster-view.js';
+import type { RosterViews } from './roster-views.js';
+import type { Rosters } from './rosters.js';
 import { SlotAnnouncements } from './slot-announcements.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { Snapshot } from './types.js';
@@ -21,21 +23,15 @@ type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 /** Further channels are announced in the next tick. */
 const CHANNELS_PER_TICK = 200;
 
-export interface ObserverPorts extends PresencePorts {
-  watch(reader: RosterReader, now: number): void;
-  unwatch(reader: RosterReader): void;
-  /** See presence-backlog.ts. */
-  handledUpTo(now: number): number;
-  /** Asks for the channel's roster if this node has it from a former owner. */
-  askIfMoved(channel: string, now: number): void;
+export interface ObserverParts extends PresenceParts {
+  readonly views: Pick<RosterViews, 'watch' | 'unwatch' | 'askIfMoved'>;
+  readonly rosters: Pick<Rosters, 'isReported'>;
   /** Sends another node the rosters of channels that this node owns, and their changes from then on. */
   sendRosters(to: NodeId, channels: readonly string[], now: number): void;
-  /** Whether a node has reported this subject to the roster of a channel that this node owns. */
-  isReported(channel: string, subject: string): boolean;
 }
 
 export class PresenceObserver {
-  readonly #ports: ObserverPorts;
+  readonly #parts: ObserverParts;
   readonly #queues: EventQueue[] = [];
   readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
   /** Subjects about which the app may be wrong, and that are in no queue, each as it was last seen. */
@@ -55,21 +51,26 @@ export class PresenceObserver {
   readonly #lost: LostSlots;
   /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
   #expectedOwners = new Set<NodeId>();
-  #nextIteration = '';
+  /** The next table whose owners are being prepared; undefined if no node is joining or leaving. */
+  #preparedIteration: string | undefined;
   #announceAt = 0;
   #repairAt = Number.POSITIVE_INFINITY;
   /** If the repair is due but waits for the backlog, when to look again. */
   #repairCheckAt = 0;
   #snapshotAt: number;
 
-  constructor(ports: ObserverPorts, now: number) {
-    this.#ports = ports;
-    this.#lost = new LostSlots({ ...ports, giveUp: (slot, at) => this.#giveUp(slot, at) });
+  constructor(parts: ObserverParts, now: number) {
+    this.#parts = parts;
+    this.#lost = new LostSlots(parts, (slot, at) => this.#giveUp(slot, at));
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
   }
 
   get isPreparing(): boolean {
-    return this.#announcements.isPreparing || this.#ports.nextIteration() !== this.#nextIteration;
+    return this.#announcements.isPreparing || this.#hasNewPlan;
+  }
+
+  get #hasNewPlan(): boolean {
+    return this.#parts.placement.nextTable?.iteration !== this.#preparedIteration;
   }
 
   oldestEventTime(includesFailing: boolean): number {
@@ -106,10 +107,10 @@ export class PresenceObserver {
   onFollow({ channels, unconfirmed = [] }: Follow, now: number): void {
     const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
-      const slot = this.#ports.slotOf(channel);
+      const slot = this.#parts.placement.slotOf(channel);
       this.#lost.giveUpIfLost(slot);
       const known = this.#slots.get(slot)?.get(channel);
-      if (known !== undefined) this.#ports.askIfMoved(channel, now);
+      if (known !== undefined) this.#parts.views.askIfMoved(channel, now);
       const observed = known ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
       const earlier = this.#doubts.get(observed);
@@ -162,7 +163,7 @@ export class PresenceObserver {
   onTable(now: number): void {
     this.#lost.giveUpAll();
     const before = this.#served;
-    this.#served = new Set(this.#ports.servedSlots());
+    this.#served = new Set(this.#parts.channels.copies.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
     // only a node that serves a slot prepares its next owner, and the last one that did may be dead
@@ -170,14 +171,14 @@ export class PresenceObserver {
     // their events must not reach the app after those of the new owner
     for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
     this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
-    this.#expectedOwners = new Set(this.#ports.presentAndNextOwners());
+    this.#expectedOwners = new Set(this.#parts.placement.presentAndNextOwners());
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
     // the next owners may be other nodes now
     this.#announceLater(this.#served);
   }
 
   #owns(slot: Slot): boolean {
-    return this.#ports.ownerOf(slot) === this.#ports.self;
+    return this.#parts.placement.ownerOf(slot) === this.#parts.self;
   }
 
   #isTakingOver(slot: Slot): boolean {
@@ -185,7 +186,7 @@ export class PresenceObserver {
   }
 
   #onSlotLost(slot: Slot, now: number): void {
-    const owner = this.#ports.ownerOf(slot);
+    const owner = this.#parts.placement.ownerOf(slot);
     this.#lose(slot, !this.#announcements.delete(slot) && this.#expectedOwners.has(owner!), now);
   }
 
@@ -210,7 +211,7 @@ export class PresenceObserver {
   // time
 
   nextWakeAt(): number {
-    if (this.#ports.nextIteration() !== this.#nextIteration) return 0;
+    if (this.#hasNewPlan) return 0;
     let at = Math.min(
       Math.max(this.#repairAt, this.#repairCheckAt),
       this.#snapshotAt,
@@ -221,8 +222,8 @@ export class PresenceObserver {
   }
 
   tick(now: number): void {
-    if (this.#ports.nextIteration() !== this.#nextIteration) this.#prepareNextOwners();
-    if (this.#ports.handledUpTo(now) >= this.#repairAt) this.#repair(now);
+    if (this.#hasNewPlan) this.#prepareNextOwners();
+    if (this.#parts.backlog.handledUpTo(now) >= this.#repairAt) this.#repair(now);
     else if (now >= this.#repairAt) this.#repairCheckAt = now + PRESENCE_TIMES.batchMs;
     if (now >= this.#snapshotAt) {
       this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
@@ -239,16 +240,16 @@ export class PresenceObserver {
     for (const [slot, channels] of this.#slots) {
       for (const [channel, observed] of channels) {
         this.#lost.giveUpIfLost(slot);
-        const checkedAt = this.#ports.slices.now;
+        const checkedAt = this.#parts.slices.now;
         observed.unneededSince = this.#isNeeded(observed)
           ? Number.POSITIVE_INFINITY
           : Math.min(observed.unneededSince, checkedAt);
         // the next `follow`, or the reports of a short visit, may wait in the backlog
         const endsAt = this.#served.has(slot) ? observed.unneededSince : observed.followedUntil;
-        if (this.#ports.handledUpTo(checkedAt) >= endsAt) {
+        if (this.#parts.backlog.handledUpTo(checkedAt) >= endsAt) {
           channels.delete(channel);
           this.#doubts.delete(observed);
-          this.#ports.unwatch(observed);
+          this.#parts.views.unwatch(observed);
         }
         yield COST.update;
       }
@@ -258,22 +259,25 @@ export class PresenceObserver {
   }
 
   #isNeeded(observed: ObservedChannel): boolean {
-    return !observed.isEmpty || this.#ports.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
+    return (
+      !observed.isEmpty || this.#parts.feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0
+    );
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
   #prepareNextOwners(): void {
-    this.#nextIteration = this.#ports.nextIteration();
-    for (const node of this.#ports.presentAndNextOwners()) this.#expectedOwners.add(node);
-    const { self, nextOwnerOf } = this.#ports;
+    const { self, placement } = this.#parts;
+    this.#preparedIteration = placement.nextTable?.iteration;
+    for (const node of this.#parts.placement.presentAndNextOwners()) this.#expectedOwners.add(node);
     for (const slot of this.#served)
-      if (this.#slots.has(slot) && (nextOwnerOf(slot) ?? self) !== self) this.#announcements.prepare(slot);
+      if (this.#slots.has(slot) && (placement.nextTable?.ownerOf(slot) ?? self) !== self)
+        this.#announcements.prepare(slot);
   }
 
   #sendRostersToNextOwner(slot: Slot, now: number): void {
-    const owner = this.#ports.nextOwnerOf(slot);
-    if (owner === undefined || owner === this.#ports.self) return;
-    this.#ports.sendRosters(owner, [...this.#namesIn([slot])], now);
+    const owner = this.#parts.placement.nextTable?.ownerOf(slot);
+    if (owner === undefined || owner === this.#parts.self) return;
+    this.#parts.sendRosters(owner, [...this.#namesIn([slot])], now);
   }
 
   #announceLater(slots: Iterable<Slot>): void {
@@ -299,14 +303,14 @@ export class PresenceObserver {
       const { channel } = observed;
       const subjects = this.#doubtsForNextOwner(observed);
       subjectCount += subjects.length;
-      for (const node of this.#ports.successorsOf(channel)) {
+      for (const node of this.#parts.directory.successorsOf(channel)) {
         const message = messages.get(node) ?? { type: 'follow', channels: [], unconfirmed: [] };
         message.channels.push(channel);
         if (subjects.length > 0) message.unconfirmed.push({ channel, subjects });
         messages.set(node, message);
       }
     }
-    for (const [node, message] of messages) for (const part of inParts(message)) this.#ports.send(node, part);
+    for (const [node, message] of messages) for (const part of inParts(message)) this.#parts.send(node, part);
     return subjectCount;
   }
 
@@ -349,7 +353,7 @@ export class PresenceObserver {
     this.#toAnnounce.add(observed);
     const event = observed.eventAbout(member);
     if (event === null) return;
-    const told = { event, slot, time: this.#ports.wallNow(), channel, subject: member.user };
+    const told = { event, slot, time: this.#parts.ports.wallNow(), channel, subject: member.user };
     for (const queue of this.#queues) queue.add(told, isCorrection);
   }
 
@@ -368,12 +372,13 @@ export class PresenceObserver {
     const unconfirmed = this.#unconfirmedIn(observed);
     // a node that begins to follow a room without a list cannot see whom the app knows there. With wire version 1 it
     // would take them all for gone
-    if (observed.isUnlisted && !this.#ports.hasOldPeer()) return [...new Set([...unconfirmed, ...observed.users])];
+    if (observed.isUnlisted && !this.#parts.network.hasOldPeer)
+      return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
     // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
     return [
       ...unconfirmed,
-      ...observed.subjects.filter((subject) => !this.#ports.isReported(observed.channel, subject)),
+      ...observed.subjects.filter((subject) => !this.#parts.rosters.isReported(observed.channel, subject)),
     ];
   }
 
@@ -397,7 +402,7 @@ export class PresenceObserver {
   // channels
 
   #find(channel: string): ObservedChannel | undefined {
-    return this.#slots.get(this.#ports.slotOf(channel))?.get(channel);
+    return this.#slots.get(this.#parts.placement.slotOf(channel))?.get(channel);
   }
 
   #channelsOf(slot: Slot): Iterable<ObservedChannel> {
@@ -405,11 +410,11 @@ export class PresenceObserver {
   }
 
   #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {
-    const slot = this.#ports.slotOf(channel);
+    const slot = this.#parts.placement.slotOf(channel);
     const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
     this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
     if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
-    this.#ports.watch(observed, now);
+    this.#parts.views.watch(observed, ANY_LIST, now);
     return observed;
   }
 }

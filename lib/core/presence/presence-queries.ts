@@ -14,7 +14,7 @@ import type { ResultCallback } from '../api.js';
 import type { Work } from '../slices.js';
 import { combineReaders, describeReaders, type ReadersNow } from './census.js';
 import type { EndedReaders } from './ended-readers.js';
-import type { PresencePorts } from './ports.js';
+import type { PresenceParts } from './parts.js';
 import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { NodeReaders, PresenceResult } from './types.js';
@@ -37,7 +37,7 @@ interface Query {
 }
 
 export class PresenceQueries {
-  readonly #ports: PresencePorts;
+  readonly #parts: PresenceParts;
   readonly #states: ReaderStates;
   readonly #betweenPolls: EndedReaders;
   /** Queries that wait for peers, by the number of their request. */
@@ -49,14 +49,14 @@ export class PresenceQueries {
   /** When to ask the nodes again that have not answered, because links lose frames. */
   #retryAt = 0;
 
-  constructor(ports: PresencePorts, states: ReaderStates, betweenPolls: EndedReaders) {
-    this.#ports = ports;
+  constructor(parts: PresenceParts, states: ReaderStates, betweenPolls: EndedReaders) {
+    this.#parts = parts;
     this.#states = states;
     this.#betweenPolls = betweenPolls;
   }
 
   ask(channel: string, answer: Asker, now: number): void {
-    if (!this.#ports.hasJoined()) return answer({ ok: false, error: plainError('starting').toBody() });
+    if (!this.#parts.lifecycle.hasJoined) return answer({ ok: false, error: plainError('starting').toBody() });
     const shared = this.#shared.get(channel);
     if (shared !== undefined && now < shared.until) return answer({ ok: true, value: shared.value });
     const running = this.#byChannel.get(channel);
@@ -69,7 +69,7 @@ export class PresenceQueries {
   }
 
   #begin(channel: string, askers: readonly Asker[], now: number): void {
-    const peers = this.#ports.peers();
+    const peers = this.#parts.directory.livePeers();
     const query: Query = {
       channel,
       waitingFor: new Set(peers),
@@ -84,11 +84,11 @@ export class PresenceQueries {
     this.#queries.set(req, query);
     this.#byChannel.set(channel, query);
     if (peers.length === 0) return this.#finish(req, query);
-    for (const peer of peers) this.#ports.send(peer, { type: 'readers-ask', req, channel });
+    for (const peer of peers) this.#parts.send(peer, { type: 'readers-ask', req, channel });
   }
 
   #readersNow(channel: string, now: number): ReadersNow {
-    return { connected: this.#ports.readersOf(channel), betweenPolls: this.#betweenPolls.of(channel, now) };
+    return { connected: this.#parts.feeds.readersOf(channel), betweenPolls: this.#betweenPolls.of(channel, now) };
   }
 
   onAsk(from: NodeId, req: number, channel: string, now: number): void {
@@ -98,7 +98,7 @@ export class PresenceQueries {
 
   *#answerPeer(to: NodeId, req: number, readers: ReadersNow): Work {
     const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
-    this.#ports.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
+    this.#parts.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
   }
 
   onAnswer(from: NodeId, answer: ReadersAnswer): void {
@@ -122,13 +122,13 @@ export class PresenceQueries {
     for (const [channel, { until }] of this.#shared) if (now >= until) this.#shared.delete(channel);
     if (now < this.nextWakeAt()) return;
     this.#retryAt = now + PRESENCE_TIMES.retryMs;
-    const live = new Set(this.#ports.peers());
+    const live = new Set(this.#parts.directory.livePeers());
     for (const [req, query] of [...this.#queries]) {
       const { channel, waitingFor } = query;
       for (const peer of waitingFor) if (!live.has(peer)) waitingFor.delete(peer);
       if (waitingFor.size === 0) this.#finish(req, query);
       else if (now >= query.deadlineAt) this.#fail(req, query);
-      else for (const peer of waitingFor) this.#ports.send(peer, { type: 'readers-ask', req, channel });
+      else for (const peer of waitingFor) this.#parts.send(peer, { type: 'readers-ask', req, channel });
     }
   }
 
@@ -155,7 +155,7 @@ export class PresenceQueries {
   *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query): Work {
     const own = yield* describeReaders(ownReaders, this.#states);
     const value = yield* combineReaders([own, ...fromPeers]);
-    const { now } = this.#ports.slices;
+    const { now } = this.#parts.slices;
     const readers = value.count + value.anonymous;
     const isShared = readers > LIMITS.presenceListedMax;
     const { sharedPerReaderMs, sharedMaxMs } = PRESENCE_TIMES;
@@ -169,7 +169,7 @@ export class PresenceQueries {
   }
 
   #run(work: Work, readers: number): void {
-    if (readers > READERS_AT_ONCE) this.#ports.slices.add(work);
+    if (readers > READERS_AT_ONCE) this.#parts.slices.add(work);
     else while (work.next().done !== true);
   }
 }

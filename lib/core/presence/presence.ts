@@ -6,25 +6,25 @@ import { HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
+import { ruleOf } from '../channel/options.js';
 import { Deque } from '../memory/deque.js';
 import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import { EndedReaders } from './ended-readers.js';
 import type { EventQueue } from './event-queue.js';
 import { LocalReaders } from './local-readers.js';
-import { type ObserverPorts, PresenceObserver } from './observer.js';
-import type { PresencePorts } from './ports.js';
+import { PresenceObserver } from './observer.js';
+import type { CoreParts, PresenceParts } from './parts.js';
 import { PresenceBacklog } from './presence-backlog.js';
 import { PresenceQueries } from './presence-queries.js';
 import { ReaderStates } from './reader-states.js';
-import { ANY_LIST } from './roster-view.js';
 import { RosterViews } from './roster-views.js';
 import { Rosters } from './rosters.js';
 import { PRESENCE_TIMES } from './times.js';
-import type { ClientReader, Ending, PresenceEvent, PresenceResult, Snapshot, UserPresence } from './types.js';
+import type { ClientReader, ConnectionEnd, PresenceEvent, PresenceResult, Snapshot, UserPresence } from './types.js';
 
 export class ChannelPresence {
-  readonly #ports: PresencePorts;
+  readonly #parts: PresenceParts;
   readonly #states: ReaderStates;
   readonly #rosters: Rosters;
   readonly #views: RosterViews;
@@ -46,7 +46,7 @@ export class ChannelPresence {
   #rostersSentAfter = 0;
   #isSendingDue = false;
   readonly #report: (budget: number) => void;
-  readonly #now = (): number => this.#ports.slices.now;
+  readonly #now = (): number => this.#parts.slices.now;
   readonly #renew: (budget: number) => void;
   #lastVersion = 0;
   readonly #nextVersion = (): number => ++this.#lastVersion;
@@ -54,27 +54,28 @@ export class ChannelPresence {
   #renewAt = 0;
   #tableChangedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(ports: PresencePorts) {
+  constructor(coreParts: CoreParts) {
+    const { self, network, ports, slices } = coreParts;
     const send = (to: NodeId, message: PresenceMessage): void => {
-      if (to === ports.self) this.#toSelf.push(message);
-      else ports.send(to, message);
+      if (to === self) this.#toSelf.push(message);
+      else network.sendPresence(to, message);
     };
-    this.#ports = { ...ports, send };
+    this.#backlog = new PresenceBacklog(slices, () => this.#handleToSelf(slices.now));
+    this.#parts = { ...coreParts, backlog: this.#backlog, send };
     this.#states = new ReaderStates(() => ports.wallNow());
-    this.#rosters = new Rosters(this.#ports, (now) => this.#backlog.handledUpTo(now));
-    this.#queries = new PresenceQueries(this.#ports, this.#states, this.#betweenPolls);
-    this.#views = new RosterViews(this.#ports, this.#queries);
-    this.#backlog = new PresenceBacklog(ports.slices, () => this.#handleToSelf(this.#now()));
-    this.#report = ports.slices.job(() => this.#reportAll());
-    this.#finishReports = ports.slices.job(() => this.#finishAll());
-    this.#renew = ports.slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
+    this.#rosters = new Rosters(this.#parts);
+    this.#queries = new PresenceQueries(this.#parts, this.#states, this.#betweenPolls);
+    this.#views = new RosterViews(this.#parts, this.#queries);
+    this.#report = slices.job(() => this.#reportAll());
+    this.#finishReports = slices.job(() => this.#finishAll());
+    this.#renew = slices.job(() => this.#renewAll(this.#renewAt - PRESENCE_TIMES.renewMs));
   }
 
   // the app and the clients of this node
 
   /** A receiver that accepts everything at once. */
   observe(emit: (event: PresenceEvent, slot: number) => void, now: number, onSnapshot?: (one: Snapshot) => void): void {
-    const takeAll = this.#ports.slices.job(function* () {
+    const takeAll = this.#parts.slices.job(function* () {
       for (let batch = feed.next(); batch !== null; batch = feed.next()) {
         for (const { event, slot } of batch.events) emit(event, slot);
         for (const snapshot of batch.snapshots) onSnapshot?.(snapshot);
@@ -88,19 +89,14 @@ export class ChannelPresence {
   /** Adds a receiver for the events of the channels that this node owns. Users already there cause no `join`. */
   openFeed(onWaiting: () => void, now: number): EventQueue {
     if (this.#observer !== null) return this.#observer.addReceiver(onWaiting);
-    const ports: ObserverPorts = {
-      ...this.#ports,
-      watch: (reader, at) => this.#views.watch(reader, ANY_LIST, at),
-      unwatch: (reader) => this.#views.unwatch(reader),
-      handledUpTo: (at) => this.#backlog.handledUpTo(at),
-      askIfMoved: (channel, at) => this.#views.askIfMoved(channel, at),
-      sendRosters: (to, channels, at) => this.#sendRosters(to, channels, at),
-      isReported: (channel, subject) => this.#rosters.isReported(channel, subject),
-    };
-    this.#observer = new PresenceObserver(ports, now);
+    const sendRosters = (to: NodeId, channels: readonly string[], at: number) => this.#sendRosters(to, channels, at);
+    this.#observer = new PresenceObserver(
+      { ...this.#parts, views: this.#views, rosters: this.#rosters, sendRosters },
+      now,
+    );
     const feed = this.#observer.addReceiver(onWaiting);
     this.#observer.onTable(now);
-    for (const channel of this.#ports.channelsRead()) this.#observeIfServed(channel, false, now);
+    for (const channel of this.#parts.feeds.channels()) this.#observeIfServed(channel, false, now);
     this.#handleToSelf(now);
     return feed;
   }
@@ -129,13 +125,13 @@ export class ChannelPresence {
     const local = this.#localReaders.get(reader.channel);
     const remove = (): void => this.#remove(reader, local, (from) => from.remove(reader));
     // the user may be in another node's report that waits in the backlog
-    if (local?.tracker === this.#ports.self && !this.#backlog.isEmpty)
+    if (local?.tracker === this.#parts.self && !this.#backlog.isEmpty)
       this.#addToBacklog(oneStep(remove, COST.item), this.#now(), 0);
     else remove();
   }
 
   /** The client's connection has ended, and another may replace it. */
-  onDisconnect(reader: ClientReader, now: number, ending: Ending): void {
+  onDisconnect(reader: ClientReader, now: number, ending: ConnectionEnd): void {
     const { channel, session } = reader;
     if (!session.isHidden) {
       const remember = (ended: EndedReaders) => ended.add(channel, this.#states.describe(session.user, [reader]), now);
@@ -165,14 +161,14 @@ export class ChannelPresence {
 
   /** From now on the client gets the members of the channel. `knownVersion`: of the list that it has; '' for none. */
   watch(reader: ClientReader, knownVersion: string, now: number): void {
-    if (!this.#ports.hasPresence(reader.channel)) return;
+    if (!ruleOf(this.#parts.options.channels, reader.channel).hasPresence) return;
     this.#views.watch(reader, knownVersion, now);
     this.#handleToSelf(now);
   }
 
   /** Finds out who reads the channel now, on all nodes. */
   ask(channel: string, answer: ResultCallback<PresenceResult>, now: number): void {
-    if (this.#ports.hasPresence(channel)) return this.#queries.ask(channel, answer, now);
+    if (ruleOf(this.#parts.options.channels, channel).hasPresence) return this.#queries.ask(channel, answer, now);
     const error = new HalodError('forbidden', 'presence is off for this channel, see --channels');
     answer({ ok: false, error: error.toBody() });
   }
@@ -187,9 +183,10 @@ export class ChannelPresence {
     return presence === 'present' || this.#backlog.handledUpTo(now) >= reportsUntil ? presence : 'unknown';
   }
 
-  /** Whether an owner has asked who reads the channel here, or will for the app. */
+  /** Whether the owner may need to know who reads the channel here. It only asks nodes that have a stream of the channel. */
   isTracked(channel: string): boolean {
-    return this.#observer !== null || this.#localReaders.has(channel);
+    // an owner of an earlier release does not wait for late streams
+    return this.#observer !== null || this.#localReaders.has(channel) || this.#parts.network.hasOldPeer;
   }
 
   expireQueries(): void {
@@ -284,7 +281,8 @@ export class ChannelPresence {
   *#followTable(): Generator<number, void> {
     yield* this.#views.askNewOwners(this.#now);
     if (this.#observer === null) return;
-    yield* visitInSteps({ size: this.#ports.channelCount(), values: this.#ports.channelsRead }, (channel) => {
+    const { feeds } = this.#parts;
+    yield* visitInSteps({ size: feeds.size, values: () => feeds.channels() }, (channel) => {
       // if this node did not follow a channel before owning it, the app gets a join for everyone there: better twice than never
       this.#observeIfServed(channel, true, this.#now());
       return COST.check;
@@ -296,7 +294,7 @@ export class ChannelPresence {
   }
 
   #serves(channel: string): boolean {
-    return this.#ports.serves(this.#ports.slotOf(channel));
+    return this.#parts.channels.serves(this.#parts.placement.slotOf(channel));
   }
 
   // time
@@ -337,8 +335,8 @@ export class ChannelPresence {
   /** Returns the cost. */
   #reportPart(local: LocalReaders): number {
     // a user who has left this node may be in another node's report that waits in the backlog
-    const now = local.tracker === this.#ports.self ? this.#backlog.handledUpTo(this.#now()) : this.#now();
-    const users = local.report(now, this.#ports.send);
+    const now = local.tracker === this.#parts.self ? this.#backlog.handledUpTo(this.#now()) : this.#now();
+    const users = local.report(now, this.#parts.send);
     if (!local.isPending) this.#toReport.delete(local);
     this.#finishLater(local);
     this.#handleToSelf(this.#now());
@@ -369,11 +367,11 @@ export class ChannelPresence {
   *#renewAll(now: number): Generator<number, void> {
     for (const steps of [this.#observer?.renew(now) ?? [], this.#views.renew(), this.#rosters.renew(now)]) {
       for (const cost of steps) {
-        this.#handleToSelf(this.#ports.slices.now);
+        this.#handleToSelf(this.#parts.slices.now);
         yield cost;
       }
     }
-    this.#handleToSelf(this.#ports.slices.now);
+    this.#handleToSelf(this.#parts.slices.now);
     for (const [channel, local] of this.#localReaders) {
       if (now < local.trackedUntil) continue;
       this.#localReaders.delete(channel);
@@ -405,7 +403,7 @@ export class ChannelPresence {
       case 'told':
         return this.#observer?.onTold(m, now);
       case 'readers-ask':
-        this.#ports.hurryFeed(m.channel, now);
+        this.#parts.feeds.hurry(m.channel, now);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#queries.onAnswer(from, m);
@@ -416,16 +414,16 @@ export class ChannelPresence {
 
   #handleToSelf(now: number): void {
     for (let m = this.#toSelf.shift(); m !== undefined; m = this.#toSelf.shift())
-      this.#handle(this.#ports.self, m, now);
+      this.#handle(this.#parts.self, m, now);
   }
 
   /** The owner of the channel asks who reads it here. */
   #onTrack(from: NodeId, { channel, version }: TrackedChannel, now: number): void {
     // a former owner that still asks must not divert the reports from the new one
-    if (this.#ports.ownerOf(this.#ports.slotOf(channel)) !== from) return;
+    if (this.#parts.placement.ownerOf(this.#parts.placement.slotOf(channel)) !== from) return;
     let local = this.#localReaders.get(channel);
     if (local === undefined) {
-      local = new LocalReaders(channel, this.#ports.readersOf(channel), this.#states, this.#nextVersion);
+      local = new LocalReaders(channel, this.#parts.feeds.readersOf(channel), this.#states, this.#nextVersion);
       this.#localReaders.set(channel, local);
       for (const ended of this.#endedReaders.take(channel, now)) local.addEnded(ended);
       if (local.isPending) this.#toReport.add(local);
@@ -435,10 +433,10 @@ export class ChannelPresence {
     local.tracker = from;
     local.trackedUntil = now + PRESENCE_TIMES.leaseMs;
     // an owner with wire version 1 takes the first part for the whole report, so the others must come with it
-    const isAtOnce = from !== this.#ports.self && this.#ports.hasOldPeer();
+    const isAtOnce = from !== this.#parts.self && this.#parts.network.hasOldPeer;
     if (isAtOnce) local.count(Number.POSITIVE_INFINITY);
-    local.syncOwner(version, this.#ports.send);
-    while (isAtOnce && local.hasWork) local.report(now, this.#ports.send);
+    local.syncOwner(version, this.#parts.send);
+    while (isAtOnce && local.hasWork) local.report(now, this.#parts.send);
     this.#finishLater(local);
   }
 }

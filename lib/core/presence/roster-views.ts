@@ -5,7 +5,7 @@ import type { FanOut } from '../audience.js';
 import { renewInSteps } from '../renewals.js';
 import { COST } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
-import type { PresencePorts } from './ports.js';
+import type { PresenceParts } from './parts.js';
 import type { PresenceQueries } from './presence-queries.js';
 import { type RosterReader, RosterView } from './roster-view.js';
 import { PRESENCE_TIMES } from './times.js';
@@ -13,7 +13,7 @@ import { PRESENCE_TIMES } from './times.js';
 type FromOwner = Extract<PresenceMessage, { type: 'roster' | 'roster-changed' }>;
 
 export class RosterViews {
-  readonly #ports: PresencePorts;
+  readonly #parts: PresenceParts;
   readonly #queries: PresenceQueries;
   readonly #fanOut: FanOut;
   readonly #views = new Map<string, RosterView>();
@@ -22,10 +22,10 @@ export class RosterViews {
   /** Views without a client. They are kept for a while, because a long-polling client comes back soon. */
   readonly #unused = new Set<RosterView>();
 
-  constructor(ports: PresencePorts, queries: PresenceQueries) {
-    this.#ports = ports;
+  constructor(parts: PresenceParts, queries: PresenceQueries) {
+    this.#parts = parts;
     this.#queries = queries;
-    this.#fanOut = { slices: ports.slices, waitingBytes: 0 };
+    this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
   }
 
   get size(): number {
@@ -114,18 +114,18 @@ export class RosterViews {
         if (this.#unused.delete(view)) {
           this.#views.delete(view.channel);
           this.#unanswered.delete(view);
-          if (owner !== undefined) this.#ports.send(owner, { type: 'unwatch', channel: view.channel });
+          if (owner !== undefined) this.#parts.send(owner, { type: 'unwatch', channel: view.channel });
           return;
         }
         if (view.isUnused) this.#unused.add(view);
         if (owner !== undefined) add(owner, view);
       },
-      send: (owner, items) => this.#ports.send(owner, { type: 'watch', items }),
+      send: (owner, items) => this.#parts.send(owner, { type: 'watch', items }),
     });
   }
 
   #ownerOf(view: RosterView): NodeId | undefined {
-    return this.#ports.ownerOf(this.#ports.slotOf(view.channel));
+    return this.#parts.placement.ownerOf(this.#parts.placement.slotOf(view.channel));
   }
 
   #hasMoved(view: RosterView): boolean {
@@ -134,7 +134,7 @@ export class RosterViews {
 
   /** Neither a client nor the app waits for the roster. */
   #onlyFollows(view: RosterView): boolean {
-    return this.#ownerOf(view) !== this.#ports.self && !view.hasClients;
+    return this.#ownerOf(view) !== this.#parts.self && !view.hasClients;
   }
 
   #ask(view: RosterView, now: number, waitMs: number = PRESENCE_TIMES.retryMs): void {
@@ -145,6 +145,6 @@ export class RosterViews {
     else this.#unanswered.set(view, { askAgainAt: now + waitMs, waitMs });
     const { channel } = view;
     // without a version the owner sends the whole roster
-    if (owner !== undefined) this.#ports.send(owner, { type: 'watch', items: [{ channel, version: '' }] });
+    if (owner !== undefined) this.#parts.send(owner, { type: 'watch', items: [{ channel, version: '' }] });
   }
 }

@@ -5,13 +5,13 @@ import { FEED_TIMES } from '../feed/times.js';
 import { renewInSteps } from '../renewals.js';
 import { COST, COST_PER_SHARE } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
-import type { PresencePorts } from './ports.js';
+import type { PresenceParts } from './parts.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
 
 export class Rosters {
-  readonly #ports: PresencePorts;
+  readonly #parts: PresenceParts;
   readonly #rosters = new Map<string, Roster>();
   /** Rosters with changes to send, or with something to do later. */
   readonly #pending = new Set<Roster>();
@@ -27,17 +27,17 @@ export class Rosters {
   #mayHaveLost = false;
   readonly #deleteLost: (budget: number) => void;
 
-  constructor(ports: PresencePorts, handledUpTo: RosterPorts['handledUpTo']) {
-    this.#ports = ports;
+  constructor(parts: PresenceParts) {
+    this.#parts = parts;
     this.#rosterPorts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
-      handledUpTo,
+      handledUpTo: (now) => parts.backlog.handledUpTo(now),
       streamsComeUntil: () => this.#streamsComeUntil,
-      send: ports.send,
-      slices: ports.slices,
+      send: parts.send,
+      slices: parts.slices,
     };
-    this.#deleteLost = ports.slices.job(() => this.#deleteLostInSteps());
-    this.#versionPrefix = ports.random.name(6);
+    this.#deleteLost = parts.slices.job(() => this.#deleteLostInSteps());
+    this.#versionPrefix = parts.ports.random.name(6);
   }
 
   get size(): number {
@@ -50,7 +50,7 @@ export class Rosters {
 
   onWatch(from: NodeId, { channel, version }: WatchedChannel, now: number): void {
     // if this node does not own the channel, the sender will ask the owner later
-    if (!this.#ports.serves(this.#ports.slotOf(channel))) return;
+    if (!this.#parts.channels.serves(this.#parts.placement.slotOf(channel))) return;
     const roster = this.#rosters.get(channel) ?? this.#create(channel, now);
     if (roster.onWatch(from, version, now)) this.#pending.add(roster);
   }
@@ -77,7 +77,7 @@ export class Rosters {
     const roster = this.#rosters.get(m.channel);
     if (roster === undefined) return;
     // changes are sent rarely while the backlog is behind, so the start and the end of a visit would cancel out
-    const isBehind = this.#rosterPorts.handledUpTo(now) < now - PRESENCE_TIMES.changesMs;
+    const isBehind = this.#parts.backlog.handledUpTo(now) < now - PRESENCE_TIMES.changesMs;
     if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
     if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
     this.#pending.add(roster);
@@ -122,7 +122,7 @@ export class Rosters {
     if (!this.#mayHaveLost) return;
     this.#mayHaveLost = false;
     yield* visitInSteps(this.#rosters, (roster) => {
-      if (!this.#ports.serves(this.#ports.slotOf(roster.channel))) this.#delete(roster);
+      if (!this.#parts.channels.serves(this.#parts.placement.slotOf(roster.channel))) this.#delete(roster);
       return COST.check;
     });
   }
@@ -138,7 +138,7 @@ export class Rosters {
   /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
   renew(now: number): Generator<number, void> {
     // a lease must not expire while its renewal waits in the backlog
-    const handledAt = this.#rosterPorts.handledUpTo(now);
+    const handledAt = this.#parts.backlog.handledUpTo(now);
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: COST.update,
       visit: (roster, add) => {
@@ -147,7 +147,7 @@ export class Rosters {
         for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
           add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });
       },
-      send: (node, items) => this.#ports.send(node, { type: 'track', items }),
+      send: (node, items) => this.#parts.send(node, { type: 'track', items }),
     });
   }
 
@@ -164,14 +164,14 @@ export class Rosters {
   }
 
   #nodesReading(channel: string): NodeId[] {
-    return [this.#ports.self, ...this.#ports.peersReading(channel)];
+    return [this.#parts.self, ...this.#parts.peerReaders.peersOf(channel)];
   }
 
   #ask(roster: Roster, nodes: readonly NodeId[], { wantsComplete = false } = {}): void {
     const { channel } = roster;
     for (const node of nodes) {
       roster.asked.add(node);
-      this.#ports.send(node, {
+      this.#parts.send(node, {
         type: 'track',
         items: [{ channel, version: wantsComplete ? 0 : roster.reportVersionOf(node) }],
       });

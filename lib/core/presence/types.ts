@@ -16,7 +16,7 @@ export interface ClientReader {
 }
 
 /** Why a connection has ended. `moved`: this node has sent the client to another. `answered`: its next long-poll will follow. */
-export type Ending = 'closed' | 'moved' | 'answered';
+export type ConnectionEnd = 'closed' | 'moved' | 'answered';
 
 /** The readers of a channel on one node. */
 export interface NodeReaders {

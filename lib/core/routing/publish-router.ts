@@ -9,15 +9,22 @@
 
 import { AnswersReader } from '../../wire/answers.js';
 import type { Entry } from '../../wire/entry.js';
-import { newEntry } from '../../wire/entry-bytes.js';
+import { newEntry, withTime } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
 import { readAgain, readForwarded } from '../../wire/entry-reader.js';
 import { type Forward, ForwardsReader } from '../../wire/forwards.js';
-import type { LogId, NodeId, Slot } from '../../wire/ids.js';
+import type { NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { entryOfPosition } from '../../wire/position.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { Channels } from '../channel/channels.js';
+import type { Lease } from '../channel/lease.js';
+import type { ClusterClock } from '../clock.js';
+import type { EarlyInterests } from '../feed/early-interests.js';
+import type { Feeds } from '../feed/feeds.js';
 import { NumberedList } from '../memory/numbered-list.js';
+import type { PeerNetwork } from '../peer-network.js';
+import type { Placement } from '../placement.js';
 import {
   type AckDelegate,
   type AppendRequest,
@@ -49,28 +56,14 @@ const INVALID_DATA = refusal(
   `data is not valid JSON, or is nested deeper than ${LIMITS.jsonDepthMax} levels`,
 );
 
-export interface PublishRouterPorts {
+export interface RouterParts {
   readonly self: NodeId;
-  forward(to: NodeId, forward: Forward): void;
-  /** Answers a forwarded publish. `isDelegated`: the publish has succeeded as soon as the node `to` holds the entry. */
-  answer(to: NodeId, req: number, result: AppendResult, isDelegated: boolean): void;
-  /** Whether this node holds the slot's log `logId` up to entry `s`. */
-  isStored(slot: Slot, logId: LogId, s: number): boolean;
-  slotOf(channel: string): Slot;
-  ownerOf(slot: Slot): NodeId | undefined;
-  /** Where to send a publish for the owner: to the owner itself, or to another peer if the link with the owner is broken. */
-  nextHopTo(owner: NodeId): NodeId;
-  /** Whether this node owns the slot in its own table, even if it has yet to find out what others hold of it. */
-  owns(slot: Slot): boolean;
-  /** This node has been stalled or cut off for so long that a publisher may have given up, and gone on elsewhere. */
-  isOutOfTouch(now: number): boolean;
-  /** The peer has been silent for as long, or was declared failed, so what comes from it may have waited. */
-  wasAway(peer: NodeId, now: number): boolean;
-  /** Another node would drop or misread keys and edits. */
-  hasOldPeer(): boolean;
-  append(request: EntryRequest & { readonly slot: Slot }, now: number): void;
-  /** Sends the message to the current readers of the channel: to all, as its owner, or only to those on this node. */
-  deliverEphemeral(message: Entry, isHereOnly: boolean, now: number): void;
+  readonly clock: Pick<ClusterClock, 'at'>;
+  readonly network: Pick<PeerNetwork, 'forward' | 'answer' | 'nextHopTo' | 'hasOldPeer' | 'wasAway'>;
+  readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
+  readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'> & { readonly lease: Pick<Lease, 'isLost'> };
+  readonly feeds: Pick<Feeds, 'onEphemeral'>;
+  readonly earlyInterests: Pick<EarlyInterests, 'onPublish'>;
 }
 
 /**
@@ -203,7 +196,7 @@ function mayRetry(code: string): boolean {
 }
 
 export class PublishRouter {
-  readonly #ports: PublishRouterPorts;
+  readonly #parts: RouterParts;
   /** Publishes sent to other nodes, by request number. They are in the order of their deadlines, except for those sent again. */
   readonly #forwarded = new NumberedList<RoutedPublish>();
   /** The earliest deadline of publishes that were sent again. */
@@ -221,8 +214,8 @@ export class PublishRouter {
   readonly #linkNumbers = new Map<NodeId, number>();
   #linkCount = 0;
 
-  constructor(ports: PublishRouterPorts) {
-    this.#ports = ports;
+  constructor(parts: RouterParts) {
+    this.#parts = parts;
   }
 
   get inFlight(): number {
@@ -231,11 +224,12 @@ export class PublishRouter {
 
   /** A publish from a client or app of this node. */
   publish(request: AppendRequest, now: number): void {
-    if ((request.key ?? request.replaces) !== undefined && this.#ports.hasOldPeer()) return request.done(NOT_UPGRADED);
+    if ((request.key ?? request.replaces) !== undefined && this.#parts.network.hasOldPeer)
+      return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
-    if (this.#ports.isOutOfTouch(now)) return request.done(OUT_OF_TOUCH);
+    if (this.#parts.channels.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
     if (this.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
-    const slot = this.#ports.slotOf(request.channel);
+    const slot = this.#parts.placement.slotOf(request.channel);
     const { firstTriedAt } = request;
     const publish = new RoutedPublish(
       this,
@@ -258,19 +252,20 @@ export class PublishRouter {
   }
 
   #routeEphemeral(entry: Entry, toNode: NodeId | null, hops: number, now: number): void {
-    const slot = this.#ports.slotOf(entry.channel);
-    const isDeliveredHere = toNode === null ? this.#ports.owns(slot) : toNode === this.#ports.self;
-    if (isDeliveredHere) return this.#ports.deliverEphemeral(entry, toNode !== null, now);
-    const to = toNode ?? this.#ports.ownerOf(slot);
-    if (to === undefined || to === this.#ports.self || hops >= ROUTING_LIMITS.hopsMax) return;
-    const nextHop = hops === 0 ? this.#ports.nextHopTo(to) : to;
-    this.#ports.forward(nextHop, { req: 0, hops: hops + 1, ageMs: 0, toNode, entry });
+    const slot = this.#parts.placement.slotOf(entry.channel);
+    const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;
+    if (isDeliveredHere)
+      return this.#parts.feeds.onEphemeral(withTime(entry, Math.floor(this.#parts.clock.at(now))), toNode !== null);
+    const to = toNode ?? this.#parts.placement.ownerOf(slot);
+    if (to === undefined || to === this.#parts.self || hops >= ROUTING_LIMITS.hopsMax) return;
+    const nextHop = hops === 0 ? this.#parts.network.nextHopTo(to) : to;
+    this.#parts.network.forward(nextHop, { req: 0, hops: hops + 1, ageMs: 0, toNode, entry });
   }
 
   /** @throws Error if the bytes are malformed: the link is then closed */
   onForwards(from: NodeId, bytes: Uint8Array, now: number): void {
     const forwards = new ForwardsReader(bytes);
-    const isStale = this.#ports.isOutOfTouch(now) || this.#ports.wasAway(from, now);
+    const isStale = this.#parts.channels.lease.isLost(now) || this.#parts.network.wasAway(from, now);
     for (let next = forwards.next(); next !== null; next = forwards.next()) this.#onForward(from, next, isStale, now);
   }
 
@@ -279,12 +274,12 @@ export class PublishRouter {
     const entry = readForwarded(forward.entry);
     // a stale publish may have been stored elsewhere meanwhile. If its sender still waits, it sends it again
     if (entry === null || isStale) {
-      if (req > 0) this.#ports.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
+      if (req > 0) this.#parts.network.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
       return;
     }
     if (entry.kind === 'ephemeral') return this.#routeEphemeral(entry, toNode, hops, now);
     const origin = { from, req, linkNumber: this.#linkNumberOf(from) };
-    const slot = this.#ports.slotOf(entry.channel);
+    const slot = this.#parts.placement.slotOf(entry.channel);
     this.#route(new RoutedPublish(this, entry, origin, slot, hops, now - ageMs, now + TIMEOUTS.routeMs), now);
   }
 
@@ -306,9 +301,9 @@ export class PublishRouter {
     this.#tableAt = now;
     if (this.#waiting.length > 0) this.#retryAt = now;
     for (const [slot, owner] of this.#confirmedOwners)
-      if (this.#ports.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
+      if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
     for (const [, publish] of this.#forwarded)
-      if (this.#ports.ownerOf(publish.slot) !== publish.owner) this.#markUncertain(publish);
+      if (this.#parts.placement.ownerOf(publish.slot) !== publish.owner) this.#markUncertain(publish);
   }
 
   #markUncertain(publish: RoutedPublish): void {
@@ -322,7 +317,7 @@ export class PublishRouter {
     if (!isByOwner) this.#confirmedOwners.delete(publish.slot);
     if (!publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = false;
-    const owner = this.#ports.ownerOf(publish.slot);
+    const owner = this.#parts.placement.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
     this.#block(publish.channel, -1);
     if (isByOwner ? this.#waiting.length > 0 : owner !== publish.owner) this.#retryAt = 0;
@@ -356,7 +351,7 @@ export class PublishRouter {
 
   /** Sends nothing if the link has changed, because the peer has given up the request. */
   answer(to: PeerOrigin, result: AppendResult, isDelegated: boolean): void {
-    if (to.linkNumber === this.#linkNumberOf(to.from)) this.#ports.answer(to.from, to.req, result, isDelegated);
+    if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
   }
 
   /** Ends all publishes that wait here, as if their deadlines had passed. */
@@ -425,7 +420,7 @@ export class PublishRouter {
 
   #isStored(slot: Slot, position: string): boolean {
     const { log, s } = entryOfPosition(position);
-    return this.#ports.isStored(slot, log, s);
+    return this.#parts.channels.isStored(slot, log, s);
   }
 
   #linkNumberOf(peer: NodeId): number {
@@ -434,18 +429,21 @@ export class PublishRouter {
 
   #route(publish: RoutedPublish, now: number): void {
     publish.attempts++;
-    if (this.#ports.owns(publish.slot)) return this.#ports.append(publish, now);
-    const owner = this.#ports.ownerOf(publish.slot);
-    if (owner === undefined || owner === this.#ports.self || publish.hops >= ROUTING_LIMITS.hopsMax) {
+    if (this.#parts.channels.owns(publish.slot)) {
+      this.#parts.earlyInterests.onPublish(publish.slot);
+      return this.#parts.channels.append(publish, now);
+    }
+    const owner = this.#parts.placement.ownerOf(publish.slot);
+    if (owner === undefined || owner === this.#parts.self || publish.hops >= ROUTING_LIMITS.hopsMax) {
       return publish.done(SLOT_MOVED);
     }
-    const to = publish.isFromHere ? this.#ports.nextHopTo(owner) : owner;
+    const to = publish.isFromHere ? this.#parts.network.nextHopTo(owner) : owner;
     if (publish.isFromHere) publish.hops = to === owner ? 1 : 0;
     publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
     // a publisher may name any age, and the peer would close the link at a number that is not exact
     const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
-    this.#ports.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
+    this.#parts.network.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
   }
 }

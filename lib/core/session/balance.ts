@@ -7,9 +7,14 @@
  */
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
+import { LIMITS } from '../../wire/limits.js';
 import { type ClientsReport, CROWDS_MAX } from '../../wire/load-report.js';
+import type { NodeState } from '../api.js';
+import type { Basics } from '../basics.js';
 import type { Directory, Home } from '../directory.js';
-import type { Random } from '../random.js';
+import type { Feeds } from '../feed/feeds.js';
+import type { PeerNetwork } from '../peer-network.js';
+import type { ClusterLoad } from '../scaling/cluster-load.js';
 import { type NodeLoad, Shares } from './shares.js';
 
 /** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
@@ -23,20 +28,13 @@ const HOME_ROOM_MIN = 8;
 /** The shortest time between two reports is this for each peer, which keeps them to a few percent of a core. */
 const REPORT_PAUSE_MS_PER_PEER = 1;
 
-export interface ClientBalancePorts {
-  readonly random: Random;
-  readonly directory: Pick<Directory, 'homeOf' | 'reachablePeers'>;
-  readonly weight: number;
-  /** The most sessions that this node has descriptors for. */
-  readonly clientsMax: number;
-  /** Above this, the cluster would ask for more nodes. */
-  readonly clientsTarget: number;
-  /** Sessions of this node, also those that wait for admission. */
-  sessionCount(): number;
-  readerCount(channel: string): number;
-  isLeaving(): boolean;
-  /** Sends the report to all linked peers, and returns their number. */
-  broadcast(report: ClientsReport): number;
+export interface BalanceParts extends Basics {
+  readonly network: PeerNetwork;
+  readonly directory: Directory;
+  readonly load: ClusterLoad;
+  readonly feeds: Feeds;
+  readonly sessions: { readonly admitted: { readonly size: number }; readonly admissionQueueLength: number };
+  readonly lifecycle: { readonly state: NodeState };
 }
 
 export interface NewReader {
@@ -57,7 +55,9 @@ interface PeerClients {
 }
 
 export class ClientBalance {
-  readonly #ports: ClientBalancePorts;
+  readonly #parts: BalanceParts;
+  /** The most sessions that this node has descriptors for. */
+  readonly #clientsMax: number;
   /** Nodes of earlier releases are missing here. They redirect every reader to its home, so no other reader is sent to them. */
   readonly #peers = new Map<NodeId, PeerClients>();
   /** The crowds that this node has found, and until when each counts as one. */
@@ -70,8 +70,9 @@ export class ClientBalance {
   #hasNews = false;
   #nextReportAt = 0;
 
-  constructor(ports: ClientBalancePorts) {
-    this.#ports = ports;
+  constructor(parts: BalanceParts) {
+    this.#parts = parts;
+    this.#clientsMax = parts.options.clientsMax ?? LIMITS.connectionsMax;
   }
 
   /** Counts a client that takes a descriptor but has no session, until the returned function is called. */
@@ -81,16 +82,17 @@ export class ClientBalance {
   }
 
   get #clients(): number {
-    return this.#ports.sessionCount() + this.#withoutSession;
+    const { sessions } = this.#parts;
+    return sessions.admitted.size + sessions.admissionQueueLength + this.#withoutSession;
   }
 
   get isFull(): boolean {
-    return this.#clients >= this.#ports.clientsMax;
+    return this.#clients >= this.#clientsMax;
   }
 
   /** Nodes of earlier releases do not say whether they have room, so they may. */
   get hasRoomElsewhere(): boolean {
-    return this.#ports.directory.reachablePeers().some(({ id }) => this.#peers.get(id)?.report.room !== 0);
+    return this.#parts.directory.reachablePeers().some(({ id }) => this.#peers.get(id)?.report.room !== 0);
   }
 
   get hasCrowds(): boolean {
@@ -108,25 +110,26 @@ export class ClientBalance {
 
   /** The error for a reader that has no place. */
   refusal(): HalodError {
-    const limit = `its limit of connections (${this.#ports.clientsMax} clients)`;
+    const limit = `its limit of connections (${this.#clientsMax} clients)`;
     return new HalodError('too-many', `this node has reached ${limit}; add nodes, or raise ulimit -n`);
   }
 
   /** Where a new reader is served. `nowhere`: this node is full, and no other can take the reader. */
   place({ user, channel, hasSession = false, leaves }: NewReader): Home | 'here' | 'nowhere' {
-    const { directory, clientsMax, clientsTarget, random } = this.#ports;
+    const { directory, options, ports, lifecycle } = this.#parts;
     const others = this.#clients - (hasSession ? 1 : 0);
-    const isFull = others >= clientsMax;
+    const isFull = others >= this.#clientsMax;
     const stay = isFull ? 'nowhere' : 'here';
-    if (leaves === 'never' || (leaves === 'if-busy' && !isFull && others < clientsTarget)) return stay;
+    const isBusy = isFull || others >= options.scaling.targets.clients;
+    if (leaves === 'never' || (leaves === 'if-busy' && !isBusy)) return stay;
     const isCrowd = user === '' && this.isCrowd(channel);
     const home = directory.homeOf(user === '' ? channel : `@${user}`);
     const hasOtherHome = !home.self && this.hasRoom(home.id);
     if (!isCrowd && hasOtherHome && leaves === 'freely') return home;
-    const mustLeave = isFull || this.#ports.isLeaving();
+    const mustLeave = isFull || lifecycle.state === 'draining';
     if (!isCrowd && !mustLeave) return 'here';
     const shares = this.shares(mustLeave);
-    const peer = mustLeave || shares.isAboveShare ? shares.draw(random) : undefined;
+    const peer = mustLeave || shares.isAboveShare ? shares.draw(ports.random) : undefined;
     if (peer === undefined) return mustLeave && hasOtherHome ? home : stay;
     this.#peers.get(peer.id)!.sent++;
     return { self: false, id: peer.id, url: peer.url };
@@ -135,12 +138,15 @@ export class ClientBalance {
   /** How the clients are divided among the nodes with room. `withoutSelf`: this node takes none. */
   shares(withoutSelf: boolean): Shares {
     const peers: NodeLoad[] = [];
-    for (const { id, record } of this.#ports.directory.reachablePeers()) {
+    for (const { id, record } of this.#parts.directory.reachablePeers()) {
       const peer = this.#peers.get(id);
       if (peer === undefined || peer.report.room === 0) continue;
       peers.push({ id, url: record.url, weight: record.weight, clients: peer.report.clients + peer.sent });
     }
-    return new Shares({ clients: this.#clients, weight: withoutSelf ? 0 : this.#ports.weight }, peers);
+    return new Shares(
+      { clients: this.#clients, weight: withoutSelf ? 0 : this.#parts.options.membership.weight },
+      peers,
+    );
   }
 
   /** An anonymous reader has subscribed to its first channel here. */
@@ -153,7 +159,7 @@ export class ClientBalance {
   /** 1 at the size from which a channel is a crowd. */
   #crowdedness(channel: string): number {
     const min = Math.max(CROWD_MIN.readers, CROWD_MIN.share * this.#clients);
-    return this.#ports.readerCount(channel) / min;
+    return this.#parts.feeds.readerCount(channel) / min;
   }
 
   // reports
@@ -176,7 +182,7 @@ export class ClientBalance {
     const clients = this.#clients;
     this.#reportedClients = clients;
     this.#hasNews = false;
-    return { clients, room: Math.max(0, this.#ports.clientsMax - clients), crowds: [...this.#crowds.keys()] };
+    return { clients, room: Math.max(0, this.#clientsMax - clients), crowds: [...this.#crowds.keys()] };
   }
 
   nextWakeAt(): number {
@@ -185,14 +191,18 @@ export class ClientBalance {
 
   tick(now: number): void {
     if (now < this.nextWakeAt()) return;
-    this.#nextReportAt = now + REPORT_PAUSE_MS_PER_PEER * this.#ports.broadcast(this.report(now));
+    const { network, load, sessions } = this.#parts;
+    const clients = this.report(now);
+    if (load.ownReport === undefined) return;
+    network.sendLoad({ type: 'load', connections: sessions.admitted.size, report: { ...load.ownReport, clients } });
+    this.#nextReportAt = now + REPORT_PAUSE_MS_PER_PEER * network.linked.size;
   }
 
   get #isReportDue(): boolean {
     const clients = this.#clients;
     const change = Math.abs(clients - this.#reportedClients);
     // the less room there is, the smaller the change that matters
-    const room = this.#ports.clientsMax - Math.max(clients, this.#reportedClients);
+    const room = this.#clientsMax - Math.max(clients, this.#reportedClients);
     const isNearlyFull = change > Math.max(0, (room - HOME_ROOM_MIN) / 2);
     return this.#hasNews || isNearlyFull || (this.hasCrowds && change >= Shares.toleranceAt(clients) / 2);
   }

@@ -5,14 +5,16 @@
  */
 
 import type { NodeId } from '../../wire/ids.js';
-import type { RoutingMessage } from '../../wire/routing.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
-import type { NodePorts } from '../api.js';
-import type { Home } from '../directory.js';
-import type { Random } from '../random.js';
-import { COST, type Slices, type Work } from '../slices.js';
+import type { NodeState } from '../api.js';
+import type { Basics } from '../basics.js';
+import type { Directory, Home } from '../directory.js';
+import type { Membership } from '../membership/membership.js';
+import type { PeerNetwork } from '../peer-network.js';
+import { COST, type Work } from '../slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
+import type { Sessions } from './sessions.js';
 import { Shares } from './shares.js';
 
 export const MOVE_TIMES = {
@@ -38,26 +40,19 @@ export const MOVE_TIMES = {
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
-export interface SessionMovesPorts {
-  readonly random: Random;
-  readonly busyShare?: NodePorts['busyShare'];
-  send(to: NodeId, message: RoutingMessage): void;
-  homeOf(channel: string): Home;
+export interface MovesParts extends Basics {
+  readonly network: PeerNetwork;
+  readonly membership: Membership;
+  readonly directory: Directory;
   readonly balance: ClientBalance;
-  readonly slices: Slices;
-  sessions(): ReadonlySet<Session>;
-  /** All nodes share one address. So a client stays until this node leaves, and then reconnects through that address. */
-  readonly sharesAddress: boolean;
-  isLeaving(): boolean;
-  isPeerLeaving(id: NodeId): boolean;
-  /** Number of new sessions that wait for admission. They use the same budget. */
-  admissionQueueLength(): number;
+  readonly sessions: Sessions;
+  readonly lifecycle: { readonly state: NodeState };
 }
 
 export class SessionMoves {
   /** Number of sessions that may move to this node per second. */
   readonly perSecond: number;
-  readonly #ports: SessionMovesPorts;
+  readonly #parts: MovesParts;
   #needsScan = false;
   #isScanning = false;
   #nextRoundAt = 0;
@@ -77,9 +72,9 @@ export class SessionMoves {
   /** Requests from other nodes that want to move sessions here. */
   readonly #requests = new Map<NodeId, { waiting: number; at: number }>();
 
-  constructor(ports: SessionMovesPorts, perSecond: number) {
-    this.#ports = ports;
-    this.perSecond = perSecond;
+  constructor(parts: MovesParts) {
+    this.#parts = parts;
+    this.perSecond = parts.options.movesPerSecond ?? parts.options.sessionsPerSecond;
   }
 
   get isIdle(): boolean {
@@ -108,11 +103,11 @@ export class SessionMoves {
   }
 
   onGrant(from: NodeId, count: number, spreadMs: number, now: number): void {
-    this.#ports.slices.start(this.#sendMoves(from, count, spreadMs, now));
+    this.#parts.slices.start(this.#sendMoves(from, count, spreadMs, now));
   }
 
   *#sendMoves(to: NodeId, count: number, spreadMs: number, now: number): Work {
-    const retryMs = this.#ports.sharesAddress ? MOVE_TIMES.sharedAddressDeadlineMs : TIMEOUTS.moveMs;
+    const retryMs = this.#parts.options.relay ? MOVE_TIMES.sharedAddressDeadlineMs : TIMEOUTS.moveMs;
     for (let sent = 0; sent < count; yield COST.send) {
       const queue = this.#queued.get(to);
       if (queue === undefined) return;
@@ -121,11 +116,11 @@ export class SessionMoves {
       if (sessions.length === 0) this.#queued.delete(to);
       if (session.state !== 'open') continue;
       if (this.#homeOf(session).id !== to && !this.#fitsAnywhere(session)) continue;
-      const afterMs = Math.floor(((sent + this.#ports.random.next()) * spreadMs) / count);
+      const afterMs = Math.floor(((sent + this.#parts.ports.random.next()) * spreadMs) / count);
       session.state = 'moving';
       session.send({
         type: 'move',
-        url: this.#ports.sharesAddress ? (session.directUrlOf?.(url) ?? '') : url,
+        url: this.#parts.options.relay ? (session.directUrlOf?.(url) ?? '') : url,
         afterMs,
         // not `retryMs`: the client may take longer, because it ignores another `move` meanwhile
         deadlineMs: TIMEOUTS.moveMs,
@@ -137,7 +132,7 @@ export class SessionMoves {
   }
 
   nextWakeAt(): number {
-    const hasWork = !this.isIdle || this.#requests.size > 0 || this.#ports.balance.hasCrowds;
+    const hasWork = !this.isIdle || this.#requests.size > 0 || this.#parts.balance.hasCrowds;
     return hasWork ? this.#nextRoundAt : Number.POSITIVE_INFINITY;
   }
 
@@ -152,27 +147,27 @@ export class SessionMoves {
 
   /** Clients without a channel are spread over the nodes by the time at which they connected. */
   #homeOf({ homeChannel, firstConnectedAt }: Session): Home {
-    return this.#ports.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
+    return this.#parts.directory.homeOf(homeChannel === '' ? String(firstConnectedAt) : homeChannel);
   }
 
   /** Whether the session is as well off at any node with room as at its home. */
   #fitsAnywhere(session: Session): boolean {
-    return this.#isInCrowd(session) || !this.#ports.balance.hasRoom(this.#homeOf(session).id);
+    return this.#isInCrowd(session) || !this.#parts.balance.hasRoom(this.#homeOf(session).id);
   }
 
   #isInCrowd({ user, homeChannel }: Session): boolean {
-    return user === '' && this.#ports.balance.isCrowd(homeChannel);
+    return user === '' && this.#parts.balance.isCrowd(homeChannel);
   }
 
   /** Whether this node has been far above its share for `unevenMs`. */
   #isUneven(now: number): boolean {
-    const { balance, sharesAddress } = this.#ports;
-    const shares = balance.hasCrowds && !sharesAddress && this.isIdle ? balance.shares(false) : null;
+    const { balance, options } = this.#parts;
+    const shares = balance.hasCrowds && !options.relay && this.isIdle ? balance.shares(false) : null;
     if (shares === null || !shares.isFarAboveShare) {
       this.#unevenSince = Number.POSITIVE_INFINITY;
       return false;
     }
-    const hasGrown = shares.total - this.#unevenTotal > Shares.toleranceAt(this.#ports.sessions().size);
+    const hasGrown = shares.total - this.#unevenTotal > Shares.toleranceAt(this.#parts.sessions.admitted.size);
     if (this.#unevenSince > now || hasGrown) [this.#unevenSince, this.#unevenTotal] = [now, shares.total];
     return now - this.#unevenSince >= MOVE_TIMES.unevenMs;
   }
@@ -182,18 +177,19 @@ export class SessionMoves {
     this.#unevenSince = Number.POSITIVE_INFINITY;
     this.#needsScan = false;
     this.#queued.clear();
-    if (this.#ports.sharesAddress && !this.#ports.isLeaving()) return;
+    // if all nodes share one address, a client stays until this node leaves, and then reconnects through that address
+    if (this.#parts.options.relay && this.#parts.lifecycle.state !== 'draining') return;
     this.#isScanning = true;
-    this.#ports.slices.add(this.#scan(givesSurplus));
+    this.#parts.slices.add(this.#scan(givesSurplus));
   }
 
   /** `givesSurplus`: readers of crowds move until this node has its share. */
   *#scan(givesSurplus: boolean): Generator<number, void> {
-    const { balance, random } = this.#ports;
-    const isLeaving = this.#ports.isLeaving();
+    const { balance, ports } = this.#parts;
+    const isLeaving = this.#parts.lifecycle.state === 'draining';
     const shares = balance.shares(isLeaving);
     let surplus = givesSurplus ? shares.surplus : 0;
-    for (const session of this.#ports.sessions()) {
+    for (const session of this.#parts.sessions.admitted) {
       yield COST.item;
       if (session.state !== 'open' || !session.movable || session.mustRelay) continue;
       // any node serves a client that only publishes equally well, so it stays until this node leaves
@@ -203,7 +199,7 @@ export class SessionMoves {
         const goes = isLeaving
           ? session.ignoredMoves < MOVE_TIMES.attemptsMax
           : session.ignoredMoves === 0 && this.#isInCrowd(session) && surplus-- > 0;
-        const peer = goes ? shares.draw(random) : undefined;
+        const peer = goes ? shares.draw(ports.random) : undefined;
         if (peer !== undefined) this.#enqueue(session, peer);
         continue;
       }
@@ -240,7 +236,7 @@ export class SessionMoves {
 
   #requestGrants(): void {
     for (const [to, { sessions }] of this.#queued) {
-      this.#ports.send(to, { type: 'move-ask', waiting: sessions.length });
+      this.#parts.network.sendRouting(to, { type: 'move-ask', waiting: sessions.length });
     }
   }
 
@@ -256,19 +252,21 @@ export class SessionMoves {
     const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
     this.#fraction = moves % 1;
     // new sessions that already wait come first
-    const budget = Math.max(0, Math.floor(moves) - this.#ports.admissionQueueLength());
+    // new sessions that wait for admission use the same budget
+    const budget = Math.max(0, Math.floor(moves) - this.#parts.sessions.admissionQueueLength);
     for (const [from, { waiting }] of this.#requests) {
       const count = Math.min(waiting, Math.max(1, Math.floor((budget * waiting) / total)));
       this.#requests.delete(from);
-      if (budget > 0) this.#ports.send(from, { type: 'move-grant', count, spreadMs: MOVE_TIMES.roundMs });
+      if (budget > 0)
+        this.#parts.network.sendRouting(from, { type: 'move-grant', count, spreadMs: MOVE_TIMES.roundMs });
     }
   }
 
   #adjustPace(): number {
-    const busy = this.#ports.busyShare?.();
+    const busy = this.#parts.ports.busyShare?.();
     // the clients that a leaving node has not moved by its deadline would all come at once
-    if (busy === undefined || [...this.#requests.keys()].some((id) => this.#ports.isPeerLeaving(id)))
-      return this.perSecond;
+    const isLeaving = (id: NodeId): boolean => this.#parts.membership.get(id)?.record.state === 'draining';
+    if (busy === undefined || [...this.#requests.keys()].some(isLeaving)) return this.perSecond;
     const pace = busy > PACE.busyAbove ? this.#pace / 2 : this.#pace * 2;
     this.#pace = Math.min(this.perSecond, Math.max(PACE.perSecondMin, pace));
     return this.#pace;

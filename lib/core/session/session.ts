@@ -13,14 +13,15 @@ import { checkState } from '../../wire/payload.js';
 import { EMPTY_POSITION, formatPosition, type Position } from '../../wire/position.js';
 import type { Permissions } from '../access/permissions.js';
 import type { HistoryResult, ResultCallback } from '../api.js';
+import type { Basics } from '../basics.js';
 import type { Feeds } from '../feed/feeds.js';
 import { FeedReader } from '../feed/reader.js';
 import { historyAnswer } from '../history/history-answer.js';
 import type { HistoryQueries } from '../history/history-queries.js';
 import type { ChannelPresence } from '../presence/presence.js';
 import type { PresenceResult } from '../presence/types.js';
-import type { Slices } from '../slices.js';
-import type { AppendRequest, Entry, Gap } from '../types.js';
+import type { PublishRouter } from '../routing/publish-router.js';
+import type { Entry, Gap } from '../types.js';
 import type { ClientBalance } from './balance.js';
 import { type BatchPorts, publishBatch } from './publish-batch.js';
 import { ABANDONED_READ_COST, presenceCost, rateError } from './request-costs.js';
@@ -33,24 +34,18 @@ const EARLY_MESSAGES_MAX = 8;
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
 /** What a session calls in the rest of the core. */
-export interface SessionPorts {
-  readonly slices: Pick<Slices, 'now' | 'setTime'>;
+export interface SessionParts extends Basics {
   readonly feeds: Feeds;
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
   readonly balance: ClientBalance;
-  /** How many channels a session may read besides its user's own. */
-  readonly channelsMax: number;
-  publish(request: AppendRequest, now: number): void;
-  history: HistoryQueries['history'];
-  newId(): string;
-  /** Asks for a `flush` at the end of this turn. */
-  requestFlush(): void;
+  readonly publishRouter: PublishRouter;
+  readonly queries: HistoryQueries;
 }
 
 /** What a session calls in `Sessions`, which creates it. */
 export interface SessionHost {
-  readonly ports: SessionPorts;
+  readonly parts: SessionParts;
   welcome(session: Session): ServerMessage;
   place(session: Session, channel: string, isAdmitted: boolean): boolean;
   keepForLater(session: Session, message: ClientMessage): void;
@@ -144,8 +139,8 @@ export class Session {
     parseAfter(this.#ownAfter);
   }
 
-  get #ports(): SessionPorts {
-    return this.#sessions.ports;
+  get #parts(): SessionParts {
+    return this.#sessions.parts;
   }
 
   get mayRedirect(): boolean {
@@ -171,7 +166,7 @@ export class Session {
   /** `now` is only used if the session has subscriptions; otherwise it may be 0. */
   close(code: number, reason: string, now: number): void {
     if (this.state === 'closed') return;
-    for (const reader of this.readers()) this.#ports.feeds.deliverWaiting(reader);
+    for (const reader of this.readers()) this.#parts.feeds.deliverWaiting(reader);
     this.sink.close(code, reason);
     this.onClosed(now);
   }
@@ -189,12 +184,12 @@ export class Session {
   /** `pollsAgain`: the session was that of a long-poll, whose client gets its answer. */
   onClosed(now: number, pollsAgain = false): void {
     if (this.state === 'closed') return;
-    this.#ports.slices.setTime(now);
+    this.#parts.slices.setTime(now);
     const ending = pollsAgain ? 'answered' : this.state === 'moving' ? 'moved' : 'closed';
     this.state = 'closed';
     for (const reader of this.readers()) {
-      this.#ports.presence.onDisconnect(reader, now, ending);
-      this.#ports.feeds.detach(reader);
+      this.#parts.presence.onDisconnect(reader, now, ending);
+      this.#parts.feeds.detach(reader);
     }
     this.#readers = null;
     this.#ownReader = null;
@@ -210,15 +205,15 @@ export class Session {
   regrant(grants: Grants): void {
     this.grants = grants;
     this.endForbidden();
-    this.#ports.requestFlush();
+    this.#parts.core.requestFlush();
   }
 
   /** Ends subscriptions that the client is no longer allowed, with an error for each. */
   endForbidden(): void {
     for (const { channel } of this.readers()) {
-      if (this.#ports.permissions.maySubscribe(this, channel)) continue;
+      if (this.#parts.permissions.maySubscribe(this, channel)) continue;
       this.#endSubscription(channel);
-      this.send({ type: 'error', channel, error: this.#ports.permissions.refuseReading(this, channel).toBody() });
+      this.send({ type: 'error', channel, error: this.#parts.permissions.refuseReading(this, channel).toBody() });
     }
   }
 
@@ -236,7 +231,7 @@ export class Session {
     // if the client's queue is full, it is about to be disconnected, but its last frame may ask for a thousand more histories
     if (this.state === 'closed' || this.sink.full === true) return;
     if (this.state === 'waiting') return this.#sessions.keepForLater(this, message);
-    this.#ports.slices.setTime(now);
+    this.#parts.slices.setTime(now);
     try {
       if (this.#closeWhenAnswered !== null) throw plainError('draining');
       this.#handle(message, now);
@@ -244,7 +239,7 @@ export class Session {
       if (!(error instanceof HalodError)) throw error;
       this.refuse(message, error);
     }
-    this.#ports.requestFlush();
+    this.#parts.core.requestFlush();
   }
 
   #handle(message: ClientMessage, now: number): void {
@@ -262,7 +257,7 @@ export class Session {
       case 'state': {
         const reader = this.#readerOf(message.channel);
         // if there is no subscription, the client already knows, because it got an error or the end of the channel
-        if (reader !== undefined) this.#ports.presence.setState(reader, stateText(message.state));
+        if (reader !== undefined) this.#parts.presence.setState(reader, stateText(message.state));
         return;
       }
       case 'publish':
@@ -287,7 +282,7 @@ export class Session {
   /** @throws HalodError `bad-channel`, `forbidden` */
   #checkMayRead(channel: string): void {
     checkChannel(channel);
-    const { permissions } = this.#ports;
+    const { permissions } = this.#parts;
     if (!permissions.maySubscribe(this, channel)) throw permissions.refuseReading(this, channel);
   }
 
@@ -308,15 +303,16 @@ export class Session {
       this.#ownReader = reader;
     } else {
       this.#readers ??= new Map();
-      if (this.#readers.size >= this.#ports.channelsMax) {
-        const why = `a connection may read at most ${this.#ports.channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)}`;
-        throw this.#ports.permissions.refuseReading(this, channel, new HalodError('too-many', why));
+      const channelsMax = this.#parts.options.channelsPerSession ?? LIMITS.channelsPerSession;
+      if (this.#readers.size >= channelsMax) {
+        const why = `a connection may read at most ${channelsMax} channels (--client-channels), so not ${JSON.stringify(channel)}`;
+        throw this.#parts.permissions.refuseReading(this, channel, new HalodError('too-many', why));
       }
       this.#readers.set(channel, reader);
     }
-    this.#ports.feeds.attach(reader, now);
-    this.#ports.presence.attach(reader, now);
-    if (isFirst) this.#ports.balance.onAnonymousReader(channel, now);
+    this.#parts.feeds.attach(reader, now);
+    this.#parts.presence.attach(reader, now);
+    if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
   }
 
   #subscribeWith(presence: PresenceRequest | undefined, channel: string, after: After, now: number): void {
@@ -325,8 +321,8 @@ export class Session {
     const reader = this.#readerOf(channel);
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
-    if (state !== '') this.#ports.presence.setState(reader, state, presence.ageMs);
-    this.#ports.presence.watch(reader, presence.known ?? '', now);
+    if (state !== '') this.#parts.presence.setState(reader, state, presence.ageMs);
+    this.#parts.presence.watch(reader, presence.known ?? '', now);
   }
 
   #unsubscribe(channel: string): void {
@@ -344,18 +340,18 @@ export class Session {
   /** A client that has published to a large room need not wait for its turn to see its own message. */
   #deliverOwn(channel: string): void {
     const reader = this.#readerOf(channel);
-    if (reader !== undefined) this.#ports.feeds.deliverWaiting(reader, EARLY_MESSAGES_MAX);
+    if (reader !== undefined) this.#parts.feeds.deliverWaiting(reader, EARLY_MESSAGES_MAX);
   }
 
   #endSubscription(channel: string): void {
     const reader = this.#readerOf(channel);
     if (reader === undefined) return;
-    this.#ports.feeds.deliverWaiting(reader);
+    this.#parts.feeds.deliverWaiting(reader);
     // the client counts on an answer to each `subscribe`, even if its subscription never started
     if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
     if (reader.pendingRead > 0) this.sink.charge?.(ABANDONED_READ_COST);
-    this.#ports.presence.detach(reader);
-    this.#ports.feeds.detach(reader);
+    this.#parts.presence.detach(reader);
+    this.#parts.feeds.detach(reader);
     if (reader === this.#ownReader) this.#ownReader = null;
     else this.#readers?.delete(channel);
   }
@@ -367,13 +363,15 @@ export class Session {
     const answer: ResultCallback<HistoryResult> = (result) => {
       if (isGone()) return;
       if (this.sink.isInDebt === true) return this.refuse(m, rateError());
-      const { permissions } = this.#ports;
+      const { permissions } = this.#parts;
       if (!permissions.maySubscribe(this, channel)) return this.refuse(m, permissions.refuseReading(this, channel));
       if (!result.ok) return this.send({ type: 'error', ref, channel, error: result.error });
       this.send({ type: 'history', ref, ...historyAnswer(result.value, (entry) => new HistoryMessage(entry)) });
     };
     const limit = Math.min(m.limit ?? LIMITS.historyMessagesDefault, LIMITS.historyMessagesMax);
-    this.#query(answer, (done) => this.#ports.history(channel, historyPlace(m), limit, done, now, { mayContinue }));
+    this.#query(answer, (done) =>
+      this.#parts.queries.history(channel, historyPlace(m), limit, done, now, { mayContinue }),
+    );
   }
 
   #queryPresence(m: Extract<ClientMessage, { type: 'presence' }>, now: number): void {
@@ -387,7 +385,7 @@ export class Session {
       const { members, count, anonymous } = result.value;
       this.send({ type: 'presence', ref, users: members.map(({ user }) => user), count, members, anonymous });
     };
-    this.#query(answer, (done) => this.#ports.presence.ask(channel, done, now));
+    this.#query(answer, (done) => this.#parts.presence.ask(channel, done, now));
   }
 
   /** @throws HalodError `too-many`, because otherwise one small frame could make nodes send each other gigabytes */
@@ -420,9 +418,9 @@ export class Session {
     const ports: BatchPorts = {
       user: this.user,
       grants: this.grants,
-      mayPublish: (channel) => this.#ports.permissions.mayPublish(this, channel),
-      publish: this.#ports.publish,
-      newId: this.#ports.newId,
+      mayPublish: (channel) => this.#parts.permissions.mayPublish(this, channel),
+      publish: (request, at) => this.#parts.publishRouter.publish(request, at),
+      newId: this.#parts.core.newId,
       refusalOf: (error) => {
         if (error instanceof HalodError) return error;
         throw error;

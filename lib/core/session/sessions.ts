@@ -8,22 +8,17 @@ import { CLOSE } from '../../wire/errors.js';
 import { hash32 } from '../../wire/slot.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import { closeIfRevoked } from '../access/enforcement.js';
+import type { Directory } from '../directory.js';
+import type { Placement } from '../placement.js';
 import { COST, type Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import { FairQueue } from './fair-queue.js';
-import { Session, type SessionHost, type SessionPorts, SessionReader } from './session.js';
+import { Session, type SessionHost, type SessionParts, SessionReader } from './session.js';
 import type { SessionRequest, SessionSink } from './types.js';
 
-export interface SessionsPorts extends SessionPorts {
-  /** Where readers of the channel should connect if this node dies, best first; for '' any live nodes. */
-  fallbackUrls(channel: string): readonly string[];
-  /** Number of nodes that would take over sessions if this node died. */
-  successorCount(): number;
-  readonly self: string;
-  readonly url: string;
-  iteration(): string;
-  /** All nodes share one public address, so clients cannot choose a node, and each node serves those that reach it. */
-  readonly sharesAddress: boolean;
+export interface SessionsParts extends SessionParts {
+  readonly directory: Directory;
+  readonly placement: Placement;
 }
 
 export const SESSION_TIMES = {
@@ -44,9 +39,8 @@ const SPREAD_SLACK_MS = 50;
 
 export class Sessions implements SessionHost {
   readonly admitted = new Set<Session>();
-  readonly ports: SessionsPorts;
+  readonly parts: SessionsParts;
   readonly #admission: TokenBucket;
-  readonly #sessionsPerSecond: number;
   readonly #waiting = new FairQueue<Session, ClientMessage>();
   /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
   #toNotify: Session[] = [];
@@ -54,9 +48,9 @@ export class Sessions implements SessionHost {
   /** The `spreadMs` in the last `next` messages. */
   #announcedSpreadMs = 0;
 
-  constructor(ports: SessionsPorts, sessionsPerSecond: number) {
-    this.ports = ports;
-    this.#sessionsPerSecond = sessionsPerSecond;
+  constructor(parts: SessionsParts) {
+    this.parts = parts;
+    const { sessionsPerSecond } = parts.options;
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit
     this.#admission = new TokenBucket(sessionsPerSecond * 0.9, Math.max(1, sessionsPerSecond / 10));
   }
@@ -67,11 +61,11 @@ export class Sessions implements SessionHost {
 
   open(sink: SessionSink, request: SessionRequest, now: number): Session {
     const session = new Session(this, sink, request);
-    if (closeIfRevoked(session, this.ports.permissions, now)) return session;
+    if (closeIfRevoked(session, this.parts.permissions, now)) return session;
     // this session missed a `refresh` that came after the app's decisions
-    if (this.ports.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
+    if (this.parts.permissions.hasOutdatedDecisions(session)) sink.refresh?.();
     // an anonymous client is placed when it subscribes; only an app, which may just want to publish, waits for that at a full node
-    const isPlacedNow = request.user !== '' || (this.ports.balance.isFull && request.grants.isApp !== true);
+    const isPlacedNow = request.user !== '' || (this.parts.balance.isFull && request.grants.isApp !== true);
     if (isPlacedNow && !this.place(session, '', false)) return session;
     if (session.isAnswered || (this.#waiting.size === 0 && this.#admission.take(now))) {
       this.#admit(session, now);
@@ -92,7 +86,7 @@ export class Sessions implements SessionHost {
   /** Closes the sessions that this node has now, because it leaves. */
   *closeAll(): Work {
     for (const session of [...this.admitted]) {
-      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', this.ports.slices.now);
+      session.closeAfterAnswers(CLOSE.draining, 'this node is leaving', this.parts.slices.now);
       yield COST.send;
     }
   }
@@ -109,11 +103,11 @@ export class Sessions implements SessionHost {
   place(session: Session, channel: string, isAdmitted: boolean): boolean {
     // the app on an embedded node needs no descriptor, and a poll that does not wait, or has its answer, ends at once
     if (session.isHidden || session.isAnswered) return true;
-    const leaves = session.mayRedirect && !this.ports.sharesAddress ? 'freely' : 'never';
-    const place = this.ports.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
+    const leaves = session.mayRedirect && !this.parts.options.relay ? 'freely' : 'never';
+    const place = this.parts.balance.place({ user: session.user, channel, hasSession: isAdmitted, leaves });
     if (place === 'here') return true;
     if (place === 'nowhere') {
-      session.close(CLOSE.tooMany, this.ports.balance.refusal().message, 0);
+      session.close(CLOSE.tooMany, this.parts.balance.refusal().message, 0);
     } else {
       const reason = `${place.id} serves ${session.user === '' ? channel || 'this client' : `@${session.user}`}`;
       session.send({ type: 'redirect', url: place.url, reason });
@@ -127,10 +121,10 @@ export class Sessions implements SessionHost {
     session.toldFallbacks = hashOfFallbacks(next, spreadMs);
     return {
       type: 'connected',
-      node: this.ports.self,
-      url: this.ports.sharesAddress ? '' : this.ports.url,
+      node: this.parts.self,
+      url: this.parts.options.relay ? '' : this.parts.options.membership.url,
       user: session.user,
-      iteration: this.ports.iteration(),
+      iteration: this.parts.placement.table.iteration,
       pingMs: TIMEOUTS.clientPingMs,
       next,
       spreadMs,
@@ -140,8 +134,8 @@ export class Sessions implements SessionHost {
 
   /** If this node dies, its clients should spread their reconnects over this time, to fit the budget of the other nodes. */
   spreadMs(): number {
-    const successors = Math.max(1, this.ports.successorCount());
-    return Math.ceil((this.admitted.size / successors / this.#sessionsPerSecond) * 1_000);
+    const successors = Math.max(1, this.parts.directory.alivePeers().length);
+    return Math.ceil((this.admitted.size / successors / this.parts.options.sessionsPerSecond) * 1_000);
   }
 
   /** Admitted and waiting sessions. */
@@ -152,7 +146,7 @@ export class Sessions implements SessionHost {
   /** All sessions of a user, found through the readers of the user's own channel. */
   ofUser(user: string): Session[] {
     const sessions = [...this.#waiting].filter((session) => session.user === user);
-    for (const reader of this.ports.feeds.readersOf(`@${user}`)) {
+    for (const reader of this.parts.feeds.readersOf(`@${user}`)) {
       if (reader instanceof SessionReader && reader.session.user === user) sessions.push(reader.session);
     }
     return sessions;
@@ -216,8 +210,10 @@ export class Sessions implements SessionHost {
   }
 
   #fallbacksOf({ homeChannel, directUrlOf }: Session): readonly string[] {
-    if (!this.ports.sharesAddress) return this.ports.fallbackUrls(homeChannel);
-    return directUrlOf === undefined ? [] : this.ports.fallbackUrls(homeChannel).map(directUrlOf).filter(Boolean);
+    const { directory, options } = this.parts;
+    if (options.relay && directUrlOf === undefined) return [];
+    const urls = directory.fallbackUrls(homeChannel, options.channels.copies);
+    return options.relay ? urls.map(directUrlOf!).filter(Boolean) : urls;
   }
 }
 

@@ -48,7 +48,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
     replace: 'if (true ||',
     alsoEdit: {
       file: 'core/presence/roster-views',
-      find: "this.#ports.send(owner, { type: 'watch', items })",
+      find: "this.#parts.send(owner, { type: 'watch', items })",
       replace: 'undefined',
     },
     rule: 'wrong list',
@@ -117,7 +117,7 @@ export const PRESENCE_MUTANTS: readonly PresenceMutant[] = [
   {
     name: 'a node answers who is present before it knows the other nodes',
     file: 'core/presence/presence-queries',
-    find: 'if (!this.#ports.hasJoined())',
+    find: 'if (!this.#parts.lifecycle.hasJoined)',
     replace: 'if (false)',
     rule: 'wrong answer',
     profile: 'moves',
