@@ -1,6 +1,7 @@
 /** How a connection writes the frames of one turn of the event loop. */
 import type { Socket } from 'node:net';
 import test from 'ava';
+import { Audience } from '../../lib/core/audience.js';
 import { Slices } from '../../lib/core/slices.js';
 import { Stats } from '../../lib/node/stats.js';
 import type { ClientFrame } from '../../lib/node/transports/frames.js';
@@ -37,14 +38,14 @@ class TestWriter extends SocketWriter {
 }
 
 /** `turn` ends a turn as the core does. */
-function createQueue(requestFlush: () => void = () => undefined): { writes: WriteQueue; turn(): void } {
+function createQueue(requestFlush: () => void = () => undefined): { writes: WriteQueue; slices: Slices; turn(): void } {
   const slices = new Slices(() => undefined);
   const writes = new WriteQueue(new Stats(), requestFlush, () => slices);
   const turn = (): void => {
     writes.flush();
     slices.run(0);
   };
-  return { writes, turn };
+  return { writes, slices, turn };
 }
 
 test('all frames of one turn for a socket are sent in one write, in order', (t) => {
@@ -103,24 +104,36 @@ test('a client is behind while too much written data is unread, or if one turn h
 
 for (const size of [1_000, 10_000]) {
   test(`a message to ${size} readers takes many short turns, and other channels do not wait for it`, (t) => {
-    const { writes, turn } = createQueue();
+    const { writes, slices, turn } = createQueue();
     const room = Array.from({ length: size }, () => new TestWriter(writes));
+    const audience = new Audience<TestWriter>({ slices, waitingBytes: 0 });
+    for (const reader of room) audience.add(reader, true);
     const other = new TestWriter(writes);
     const served = () => room.filter(({ written }) => written.length > 0).length;
-    for (const reader of room) reader.send('goal');
-    other.send('hello');
-    room.at(-1)!.send('private');
+    audience.send((reader) => reader.send('goal'));
     turn();
-    t.deepEqual([other.written, room.at(-1)!.written], [['hello'], ['goalprivate']]);
     t.true(served() < 200);
     for (let turns = 0; turns < size / 50; turns++) {
       const before = served();
+      other.send('hello');
       turn();
+      t.is(other.written.length, turns + 1);
       t.true(served() - before <= 100);
     }
     t.is(served(), size);
   });
 }
+
+test('messages to many small rooms at once are written over several turns', (t) => {
+  const { writes, turn } = createQueue();
+  const readers = Array.from({ length: 2_000 }, () => new TestWriter(writes));
+  const served = () => readers.filter(({ written }) => written.length > 0).length;
+  for (const [i, reader] of readers.entries()) reader.send(`${i}`);
+  turn();
+  t.true(served() <= 600);
+  for (let turns = 0; turns < 20; turns++) turn();
+  t.is(served(), readers.length);
+});
 
 test('if messages come faster than slices write them, little collects for each reader, and the order is kept', (t) => {
   const { writes, turn } = createQueue();

@@ -51,7 +51,7 @@ export interface LongPollPorts<M> {
   /** Must call `onTimer` after this time, and replaces an earlier timer. */
   setTimer(ms: number): void;
   /** Must call `finish(null)`, but not before the end of this turn, so that all its messages go into one answer. */
-  finishSoon(cause: object | undefined): void;
+  finishSoon(): void;
   /** An error that the core threw while it handled the poll. */
   onUnexpectedError?(error: unknown): void;
   /** The poll is over. Must call `release` and send the answer, but only after the core has returned. */
@@ -250,7 +250,7 @@ export class LongPoll<M> implements SessionSink {
     }
     this.messages.push(this.#ports.render(entry));
     this.#request.positions.advance(entry);
-    this.#finishSoon(entry);
+    this.#finishSoon();
   }
 
   send(message: ServerMessage): void {
@@ -277,7 +277,7 @@ export class LongPoll<M> implements SessionSink {
       case 'members':
       case 'members-changed':
         this.presence.push(message);
-        return this.#finishSoon(message);
+        return this.#finishSoon();
       case 'error':
         return this.finish(message.error);
       case 'connected':
@@ -352,11 +352,10 @@ export class LongPoll<M> implements SessionSink {
     this.#ports.requestFlush();
   }
 
-  /** `cause`: a message that other polls may get too. */
-  #finishSoon(cause?: object): void {
+  #finishSoon(): void {
     this.#isDue = true;
     if (this.#isFinishing || !this.#request.positions.isComplete) return;
     this.#isFinishing = true;
-    this.#ports.finishSoon(cause);
+    this.#ports.finishSoon();
   }
 }

@@ -131,13 +131,13 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   }
 
   protected writeEntry(entry: Entry): void {
-    this.push(frameOf(entry, this.#framing), entry);
+    this.push(frameOf(entry, this.#framing));
   }
 
   protected writeMessage(message: ServerMessage): void {
     if (message.type === 'subscribed') this.keepSocket(true);
     else if (message.type === 'redirect') this.context.stats.clientsRedirected++;
-    this.push(serverFrame(message, this.#framing), message);
+    this.push(serverFrame(message, this.#framing));
   }
 
   /** A message, because pages cannot see the pings of WebSocket. */

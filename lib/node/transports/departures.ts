@@ -4,10 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { Deque } from '../../core/memory/deque.js';
-import type { Slices, Work } from '../../core/slices.js';
-
-/** Of one step, in the unit of `Slices`. A connection ends in two or three. */
-const STEP_COST = 40;
+import { COST, type Slices, type Work } from '../../core/slices.js';
 
 export class Departures {
   readonly #steps = new Deque<() => void>();
@@ -43,7 +40,7 @@ export class Departures {
       this.#steps.peek()!();
       this.#steps.shift();
       if (this.#steps.length === 0) return;
-      yield STEP_COST;
+      yield 2 * COST.send;
     }
   }
 }

@@ -3,7 +3,7 @@
  * that one timer is enough for all of them and the load is even.
  */
 
-import type { Slices, Work } from '../../core/slices.js';
+import { COST, type Slices, type Work } from '../../core/slices.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 
 export interface Pingable {
@@ -27,8 +27,6 @@ const BUCKETS = Math.round(TIMEOUTS.clientPingMs / TICK_MS);
 /** A client has this many ticks to answer a ping. */
 const PONG_TICKS = Math.round(TIMEOUTS.clientPongMs / TICK_MS);
 export const HEARTBEAT_TICKS = Math.floor(TIMEOUTS.heartbeatMs / TICK_MS);
-/** The cost (core/slices.ts) of ending one connection. */
-const TIMEOUT_COST = 30;
 
 export class Pinger {
   readonly #slices: () => Pick<Slices, 'start'>;
@@ -86,7 +84,7 @@ export class Pinger {
 function* timeOut(silent: readonly Pingable[], open: ReadonlySet<Pingable>): Work {
   for (const connection of silent) {
     if (!connection.alive && open.has(connection)) connection.onPingTimeout();
-    yield TIMEOUT_COST;
+    yield COST.send;
   }
 }
 

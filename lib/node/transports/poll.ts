@@ -1,13 +1,11 @@
 /** Connects a long-poll of the core to timers and the HTTP response. */
 import { LongPoll, type LongPollRequest } from '../../core/session/long-poll.js';
+import { COST } from '../../core/slices.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
 import type { NodeContext } from '../node-context.js';
 import { jsonOf } from './frames.js';
 import type { Pingable } from './pinger.js';
-
-/** Of ending a poll and sending its answer, in the unit of `Slices`. */
-const ANSWER_COST = 100;
 
 export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
   readonly access: Access;
@@ -47,9 +45,9 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           );
         },
         onUnexpectedError: (error) => longPoll.finish(boundary.handleError(error).toBody()),
-        finishSoon: (cause) => {
+        finishSoon: () => {
           const flush = (): void => longPoll.finish(null);
-          context.writes.add({ flushes: 'never', flushCost: ANSWER_COST, flush }, cause ?? longPoll, 0);
+          context.writes.add({ flushes: 'never', flushCost: 5 * COST.send, flush }, 0);
         },
         onFinished: (error) => {
           clearTimeout(timer);

@@ -4,14 +4,13 @@
  * closed.
  */
 import type { Socket } from 'node:net';
+import { COST } from '../../core/slices.js';
 import { LIMITS } from '../../wire/limits.js';
 import { bufferOf, type ClientFrame } from './frames.js';
 import type { Flushable, WriteQueue } from './write-queue.js';
 
 /** Frames with more bytes in total are written one by one instead of being copied together. */
 const JOIN_BYTES_MAX = 128 * 1024;
-/** In the unit of `Slices`. */
-const WRITE_COST = 20;
 
 export abstract class SocketWriter implements Flushable {
   flushes: Flushable['flushes'] = 'never';
@@ -45,15 +44,14 @@ export abstract class SocketWriter implements Flushable {
   }
 
   get flushCost(): number {
-    return WRITE_COST;
+    return COST.send;
   }
 
   get full(): boolean {
     return this.#hasOverflowed;
   }
 
-  /** `message`: what the frame encodes, if other connections may get it too. */
-  protected push(frame: ClientFrame, message: unknown = frame): void {
+  protected push(frame: ClientFrame): void {
     if (this.#hasOverflowed) return;
     this.#bytes += frame.length;
     if (this.#first === null) {
@@ -65,7 +63,7 @@ export abstract class SocketWriter implements Flushable {
       if (this.#more === null) this.#joinOrAdd(frame, this.#first);
       else this.#more.push(frame);
     }
-    this.#queue.add(this, message, frame.length);
+    this.#queue.add(this, frame.length);
   }
 
   #joinOrAdd(frame: ClientFrame, first: ClientFrame): void {

@@ -81,10 +81,10 @@ export class StreamConnection extends ClientConnection {
   protected writeEntry(entry: Entry): void {
     if (this.#sharesFrames) {
       this.#lastPosition = positionOf(entry);
-      this.push(frameOf(entry, this.#framing), entry);
+      this.push(frameOf(entry, this.#framing));
     } else {
       this.#positions.advance(entry);
-      this.#pushJson('', jsonOf(entry), entry);
+      this.#pushJson('', jsonOf(entry));
     }
   }
 
@@ -122,7 +122,7 @@ export class StreamConnection extends ClientConnection {
       default:
         message satisfies never;
     }
-    this.#pushJson(message.type, jsonOfMessage(message), message);
+    this.#pushJson(message.type, jsonOfMessage(message));
   }
 
   close(code: number, reason: string): void {
@@ -140,7 +140,7 @@ export class StreamConnection extends ClientConnection {
   }
 
   protected sendHeartbeat(): void {
-    if (!this.isClosed) this.push(HEARTBEAT[this.#framing], HEARTBEAT);
+    if (!this.isClosed) this.push(HEARTBEAT[this.#framing]);
   }
 
   onPingTimeout(): void {
@@ -216,11 +216,11 @@ export class StreamConnection extends ClientConnection {
     this.#lastPosition = null;
   }
 
-  #pushJson(event: string, json: string, message?: object): void {
+  #pushJson(event: string, json: string): void {
     if (this.#framing === 'ndjson')
-      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`), message);
+      return this.push(streamFrame(`${this.#sharesFrames ? json : this.#withStreamPosition(json)}\n`));
     const id = this.#hasPosition ? this.#positions.toString() : '';
-    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)), message);
+    this.push(streamFrame(sseBlock(SSE_EVENTS[event as ServerMessage['type']] ?? event, id, json)));
   }
 
   /** Adds the whole stream's position, because NDJSON has no separate id. */

@@ -1,5 +1,5 @@
 /** Tracks when the tokens of connections expire. One timer serves all of them. */
-import type { Slices, Work } from '../../core/slices.js';
+import { COST, type Slices, type Work } from '../../core/slices.js';
 import { entriesOf, visitInSteps } from '../../core/visit-in-steps.js';
 import { CLOCK_SKEW_MS, type Principal } from '../auth/tokens.js';
 
@@ -10,10 +10,6 @@ export interface TokenBearer {
 
 /** How long the client has to send a new token. */
 const NEW_TOKEN_TIMEOUT_MS = 15_000;
-
-/** Costs (core/slices.ts) of checking one deadline, and of warning or closing one connection. */
-const CHECK_COST = 0.1;
-const EXPIRY_COST = 40;
 
 interface Deadline {
   readonly keyId: string;
@@ -54,7 +50,7 @@ export class TokenExpiry {
   /** In slices, because all tokens expire at once when their key is removed. */
   #expire(now: number): Work {
     return visitInSteps(entriesOf(this.#deadlines), ([connection, deadline]) => {
-      if (deadline.at > now) return CHECK_COST;
+      if (deadline.at > now) return COST.glance;
       if (deadline.warned) {
         this.#deadlines.delete(connection);
         connection.onTokenExpiry(false);
@@ -63,7 +59,7 @@ export class TokenExpiry {
         deadline.warned = true;
         connection.onTokenExpiry(true);
       }
-      return EXPIRY_COST;
+      return 2 * COST.send;
     });
   }
 

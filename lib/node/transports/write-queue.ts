@@ -1,15 +1,13 @@
 /**
- * Connections with data to write. They are flushed at the end of the turn. But a write takes about 20 µs, so a message to a large
- * room would hold up all other channels: most of its readers are flushed in slices, over the next turns.
+ * Connections with something to send. They are flushed together at the end of the turn, up to a limit on the cost; the rest follow in
+ * slices. One large room stays below that limit, because core/audience.ts spreads its readers over many turns. Many rooms may not.
  */
 import { Deque } from '../../core/memory/deque.js';
-import type { Slices, Work } from '../../core/slices.js';
+import { COST, type Slices, type Work } from '../../core/slices.js';
 import type { Stats } from '../stats.js';
 
-/** How many readers of one message are flushed in the same turn, so that small rooms never wait for large ones. */
-const READERS_AT_ONCE = 64;
-/** The most that a turn spends on all such writes, in the unit of `Slices`. */
-const COST_AT_ONCE = 10_000;
+/** The most that a turn spends on writes at its end. */
+const BUDGET_PER_TURN = 500 * COST.send;
 /**
  * If messages come faster than the slices write them, a turn writes more: one connection for this many frames or bytes that were
  * added to deferred ones. So no more than about this much collects for each.
@@ -33,8 +31,6 @@ export class WriteQueue {
   readonly #later = new Deque<Flushable>();
   /** Deferred connections that this turn has to flush, because of `DEFERRED_MAX`. */
   #owed = 0;
-  #lastMessage: unknown = null;
-  #readersOfLast = 0;
   readonly #requestFlush: () => void;
   readonly #slices: () => Pick<Slices, 'add'>;
   #expectsFlush = false;
@@ -46,12 +42,10 @@ export class WriteQueue {
     this.#slices = slices;
   }
 
-  /** Call it for each frame. `message` is the same object for all its readers, who get it one after the other. */
-  add(connection: Flushable, message: unknown, bytes: number): void {
-    this.#readersOfLast = message === this.#lastMessage ? this.#readersOfLast + 1 : 1;
-    this.#lastMessage = message;
+  /** Call it for each frame. */
+  add(connection: Flushable, bytes: number): void {
     if (connection.flushes === 'now') return;
-    if (this.#readersOfLast <= READERS_AT_ONCE && this.#costNow < COST_AT_ONCE) {
+    if (this.#costNow < BUDGET_PER_TURN) {
       connection.flushes = 'now';
       this.#costNow += connection.flushCost;
       if (this.#now.push(connection) === 1 && !this.#expectsFlush) this.#requestFlush();
@@ -71,7 +65,6 @@ export class WriteQueue {
 
   flush(): void {
     this.#expectsFlush = false;
-    this.#lastMessage = null;
     for (; this.#owed >= 1; this.#owed--) this.#flushOldest();
     const connections = this.#now;
     if (connections.length === 0) return;
@@ -96,7 +89,7 @@ export class WriteQueue {
   /** Returns the cost. */
   #flushOldest(): number {
     const connection = this.#later.shift();
-    if (connection?.flushes !== 'later') return 1;
+    if (connection?.flushes !== 'later') return COST.check;
     connection.flushes = 'never';
     connection.flush();
     return connection.flushCost;
