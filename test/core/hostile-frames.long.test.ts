@@ -7,7 +7,7 @@ const FRAMES = 4_000;
 /** All types of message between nodes, see lib/wire. Each must occur, or its decoder is not tested. */
 const ALL_TYPES = [
   1, 2, 3, 4, 5, 6, 7, 8, 20, 21, 22, 23, 24, 43, 44, 45, 46, 48, 49, 50, 51, 56, 57, 58, 59, 60, 61, 62, 63, 80, 81,
-  82, 100, 101, 102, 103, 104, 105, 106, 107, 108, 109,
+  82, 100, 101, 102, 103, 104, 105, 106, 107, 108, 109, 120, 121, 122, 123,
 ];
 
 for (const seed of [1, 2]) {
