@@ -124,6 +124,6 @@ test('a claim that its owner has removed before it hears of the winner is not co
   cluster.run(10_000);
   t.is(claim('bob', cluster.live.find((node) => node !== owner)!), 'ok');
   cluster.rejoin();
-  t.not(claim('ann', owner), 'ok');
+  t.is(claim('ann', owner), 'exists');
   t.is(cluster.state()['lock'], 'bob');
 });

@@ -34,13 +34,19 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   return growth <= 0 || keys.reservedBytes + growth <= keys.reservedBytesMax ? null : MEMORY_FULL;
 }
 
-/** For the retry of a publish with `ifAbsent` that retention has removed. Null if it has surely got its key. */
+/**
+ * For the retry of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
+ * owners, another claim may have beaten it, so it is never confirmed while its key has another value.
+ */
 export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, claim: Entry): AppendResult | null {
   if (channel.parts.length === 1) return null;
   const keys = store.keys.of(channel.name);
   const newest = keys?.newestOf(claim.key!);
   const value = newest && store.entryOfValue(keys!, newest);
-  return value?.deletedAs === claim.id && value.isOfUser(claim.user) ? null : MAY_BE_BEATEN;
+  if (value?.deletedAs === claim.id && value.isOfUser(claim.user)) return null;
+  if (claim.seq > 0) return MAY_BE_BEATEN;
+  // an app may repeat an id long after it got the key and removed it again
+  return isShown(newest) ? KEY_EXISTS : null;
 }
 
 /** Null if the message may be stored. `id`: of the message to edit. */

@@ -177,7 +177,6 @@ export class Owner {
       return isPlain ? 'store' : MAY_BE_FREED;
     }
     if (known !== 'removed') return ifAbsent && this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
-    // the claim may have been removed before the entry arrived that has beaten it
     return (ifAbsent ? refusalOfRemovedClaim(this.#store, channel, entry) : null) ?? 'duplicate';
   }
 
