@@ -1,14 +1,14 @@
 /**
  * The value of each key of a channel, for the subscriptions with the option `state`. It is read from the history in pages, and
- * then follows the channel's messages. Of two messages with the same key the greater version wins, whichever arrives first.
+ * then follows the channel's messages.
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
-import { entryOfPosition, isLostName, parsePosition } from '../wire/position.js';
+import { isLostName, parsePosition } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
-import { CLIENT_LIMITS, remember } from './core/limits.js';
+import { KeyValues } from './core/key-values.js';
+import { CLIENT_LIMITS } from './core/limits.js';
 import { notUpgraded } from './core/publish-sender.js';
-import { isRemoval } from './core/reader.js';
 import type { ClientCalls, Subscription } from './subscription.js';
 
 /**
@@ -24,12 +24,8 @@ export class ChannelState {
   loading: Promise<void> | undefined;
   readonly #channel: string;
   readonly #calls: ClientCalls;
-  readonly #values: Map<string, unknown>;
+  readonly #values: KeyValues;
   #subscriptions: readonly Subscription[] = [];
-  /** The message that has set each value. */
-  readonly #newest = new Map<string, WireMessage>();
-  /** The versions of recent removals, because an older value may still arrive. */
-  readonly #removed = new Map<string, string>();
   /** What has arrived since the first page was requested. */
   #meanwhile: WireMessage[] = [];
   #isOutdated = true;
@@ -37,11 +33,10 @@ export class ChannelState {
   #loadsBehind = 0;
   #reload: ReturnType<typeof setTimeout> | undefined;
 
-  /** It changes `values` in place, so that a change costs the same however many keys there are. */
   constructor(channel: string, calls: ClientCalls, values: Map<string, unknown>) {
     this.#channel = channel;
     this.#calls = calls;
-    this.#values = values;
+    this.#values = new KeyValues(values);
   }
 
   /** Gives the state to those of these subscriptions that are new, as soon as it is current. */
@@ -63,7 +58,7 @@ export class ChannelState {
     if (!message.delete && (message.key === undefined || message.keep === false)) return;
     if (message.delete && message.data === null) return this.load();
     if (this.loading) this.#meanwhile.push(message);
-    if (this.isLoaded && this.#apply(message)) this.#announce(message.delete ? undefined : message.key);
+    if (this.isLoaded && this.#values.apply(message)) this.#announce(message.delete ? undefined : message.key);
   }
 
   get #isWanted(): boolean {
@@ -91,8 +86,7 @@ export class ChannelState {
       head = position;
       after = more && `state-${messages[messages.length - 1]!.version}`;
     }
-    for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
-    for (const message of [...pages.flat(), ...this.#meanwhile]) this.#apply(message);
+    this.#values.reset([...pages.flat(), ...this.#meanwhile]);
     this.isLoaded = true;
     this.#announce();
     this.#calls.onActive();
@@ -113,29 +107,6 @@ export class ChannelState {
     this.#isOutdated = true;
   }
 
-  /** Returns whether a value has changed. */
-  #apply(message: WireMessage): boolean {
-    if (message.delete) {
-      const deleted = [...this.#newest.values()].filter(
-        (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
-      );
-      for (const value of deleted) this.#apply({ ...value, data: null });
-      return deleted.length > 0;
-    }
-    const { key, version } = message as { key: string; version: string };
-    const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
-    // a value that is deleted keeps its version
-    if (isRemoval(message) && version >= known) {
-      remember(this.#removed, key, version, CLIENT_LIMITS.versionsMax);
-      this.#newest.delete(key);
-      return this.#values.delete(key);
-    }
-    if (version <= known) return false;
-    this.#newest.set(key, message);
-    this.#values.set(key, message.data);
-    return true;
-  }
-
   #announce(changedKey?: string): void {
     for (const subscription of this.#subscriptions) subscription.onState(changedKey);
   }
@@ -148,9 +119,4 @@ export class ChannelState {
 export function isBehind(head: string, read = '1~'): boolean {
   const last = [...parsePosition(read)].pop();
   return last !== undefined && !isLostName(last[0]) && (parsePosition(head).get(last[0]) ?? 0) < last[1];
-}
-
-/** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */
-function isBefore(value: WireMessage, deletion: WireMessage): boolean {
-  return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
 }

@@ -1,7 +1,7 @@
-/** A user with the real client core. It keeps the state of each channel that it reads, as docs/protocol.md tells a client to. */
+/** A user with the real client core. It loads the state of each channel that it reads as `ChannelState` does, but under virtual time. */
 import { isBehind, RELOAD_WAITS_MS } from '../../../lib/client/channel-state.js';
 import { ClientCore } from '../../../lib/client/core/core.js';
-import { isRemoval } from '../../../lib/client/core/reader.js';
+import { KeyValues } from '../../../lib/client/core/key-values.js';
 import type { ServerMessageOf, WireMessage } from '../../../lib/wire/client.js';
 import { ConnectedProgram } from '../delivery/client-connections.js';
 import { type ClientDoor, itemOf, READ_LIMIT, type ReadKind, type WriteAnswer } from '../model/callers.js';
@@ -9,13 +9,12 @@ import { type ReaderRecord, textsIn, type Write } from '../model/history.js';
 import type { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
 
-type Values = Map<string, WireMessage>;
-
 interface Room {
   readonly reading: ReaderRecord;
-  values: Values;
+  readonly state: ReadonlyMap<string, unknown>;
+  readonly values: KeyValues;
   /** What has arrived since the state was requested; null unless it is being read. */
-  loading: Values | null;
+  loading: WireMessage[] | null;
   isOutdated: boolean;
 }
 
@@ -82,7 +81,14 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
   }
 
   join(reading: ReaderRecord, after: string): void {
-    this.#rooms.set(reading.channel, { reading, values: new Map(), loading: null, isOutdated: false });
+    const state = new Map<string, unknown>();
+    this.#rooms.set(reading.channel, {
+      reading,
+      state,
+      values: new KeyValues(state),
+      loading: null,
+      isOutdated: false,
+    });
     this.#soon(() => this.core.subscribe(reading.channel, after));
   }
 
@@ -92,8 +98,7 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
   }
 
   stateOf(channel: string): string[] {
-    const values = [...this.#rooms.get(channel)!.values.values()];
-    return values.filter((value) => !isRemoval(value)).flatMap(({ data }) => textsIn(data));
+    return [...this.#rooms.get(channel)!.state.values()].flatMap(textsIn);
   }
 
   get #time(): number {
@@ -129,41 +134,29 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
   #onMessage(room: Room | undefined, message: WireMessage): void {
     if (room === undefined) return;
     const { events } = room.reading;
-    if (message.delete) {
-      events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
-      if (message.data === null || room.loading !== null) return this.#reload(room);
-      for (const value of room.values.values())
-        if ((value.repeats ?? value.id) === message.data && value.time <= message.time)
-          apply(room.values, { ...value, data: null });
-      return;
-    }
     // as in the library, a value that a node publishes again only changes the state
-    for (const text of message.repeats === undefined ? textsIn(message.data) : [])
-      events.push({ at: this.#time, type: 'message', text, id: message.id });
-    for (const values of [room.values, room.loading]) if (values !== null) apply(values, message);
+    const texts = message.delete || message.repeats !== undefined ? [] : textsIn(message.data);
+    for (const text of texts) events.push({ at: this.#time, type: 'message', text, id: message.id });
+    if (message.delete) events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
+    if (message.delete && message.data === null) return this.#reload(room);
+    if (!message.delete && message.key === undefined) return;
+    room.loading?.push(message);
+    room.values.apply(message);
   }
 
   #reload(room: Room, loadsBehind = 0): void {
     room.isOutdated = room.loading !== null;
     if (room.isOutdated || this.#rooms.get(room.reading.channel) !== room) return;
-    const loaded: Values = new Map();
-    room.loading = loaded;
+    const meanwhile: WireMessage[] = [];
+    room.loading = meanwhile;
     const read = this.core.readers.get(room.reading.channel)?.position;
     this.#query('state', room.reading.channel, (page) => {
       room.loading = null;
       if (page === undefined) return this.#soon(() => this.#reload(room), RELOAD_MS);
-      for (const message of page.messages) apply(loaded, message);
-      room.values = loaded;
+      room.values.reset([...page.messages, ...meanwhile]);
       const waitMs = isBehind(page.position, read) ? RELOAD_WAITS_MS[loadsBehind] : undefined;
       if (room.isOutdated) this.#reload(room);
       else if (waitMs !== undefined) this.#soon(() => this.#reload(room, loadsBehind + 1), waitMs);
     });
   }
-}
-
-function apply(values: Values, message: WireMessage): void {
-  const { key, version = '' } = message;
-  if (key === undefined) return;
-  const known = values.get(key)?.version ?? '';
-  if (version > known || (version === known && isRemoval(message))) values.set(key, message);
 }

@@ -1,0 +1,52 @@
+/** The value of each key of a channel. Of two messages with the same key the greater version wins, whichever arrives first. */
+import type { WireMessage } from '../../wire/client.js';
+import { entryOfPosition } from '../../wire/position.js';
+import { CLIENT_LIMITS, remember } from './limits.js';
+import { isRemoval } from './reader.js';
+
+export class KeyValues {
+  readonly #values: Map<string, unknown>;
+  /** The message that has set each value. */
+  readonly #newest = new Map<string, WireMessage>();
+  /** The versions of recent removals, because an older value may still arrive. */
+  readonly #removed = new Map<string, string>();
+
+  /** It changes `values` in place, so that a change costs the same however many keys there are. */
+  constructor(values: Map<string, unknown>) {
+    this.#values = values;
+  }
+
+  /** Forgets all values, and applies these messages. */
+  reset(messages: readonly WireMessage[]): void {
+    for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
+    for (const message of messages) this.apply(message);
+  }
+
+  /** Applies a stored message with a key, or the deletion of one message. Returns whether a value has changed. */
+  apply(message: WireMessage): boolean {
+    if (message.delete) {
+      const deleted = [...this.#newest.values()].filter(
+        (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
+      );
+      for (const value of deleted) this.apply({ ...value, data: null });
+      return deleted.length > 0;
+    }
+    const { key, version } = message as { key: string; version: string };
+    const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
+    // a value that is deleted keeps its version
+    if (isRemoval(message) && version >= known) {
+      remember(this.#removed, key, version, CLIENT_LIMITS.versionsMax);
+      this.#newest.delete(key);
+      return this.#values.delete(key);
+    }
+    if (version <= known) return false;
+    this.#newest.set(key, message);
+    this.#values.set(key, message.data);
+    return true;
+  }
+}
+
+/** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */
+function isBefore(value: WireMessage, deletion: WireMessage): boolean {
+  return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
+}
