@@ -5,6 +5,7 @@ import { FAMILY as delivery } from './delivery/family.js';
 import { editedModules } from './edited.js';
 import { FAMILY as growth } from './growth/family.js';
 import { FAMILY as judge } from './judge/family.js';
+import { SMALL_STEPS } from './judge/small-steps.js';
 import { FAMILY as membership } from './membership/family.js';
 import { FAMILY as ownership } from './ownership/family.js';
 import { FAMILY as presence } from './presence/family.js';
@@ -17,6 +18,8 @@ for (const { name, mutants } of [delivery, growth, judge, membership, ownership,
 }
 
 test('the edits for small slices fit the product', (t) => t.notThrowsAsync(editedModules(LOW_LIMITS)));
+
+test('the edits for small steps fit the product', (t) => t.notThrowsAsync(editedModules(SMALL_STEPS)));
 
 test('the edits for plain SWIM fit the product', (t) => t.notThrowsAsync(editedModules(PLAIN_SWIM_EDITS)));
 

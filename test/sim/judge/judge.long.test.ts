@@ -1,7 +1,11 @@
 import { setImmediate as letAvaReport } from 'node:timers/promises';
 import test from 'ava';
+import { sweep } from '../driver.js';
+import { withEdit } from '../edited.js';
+import type { Family } from '../family.js';
 import { runJudge } from './run.js';
 import { makeJudgeScenario } from './scenario.js';
+import { SMALL_STEPS } from './small-steps.js';
 
 /** A release also needs fresh ones: `npm run sim -- judge --seeds 5000 --from fresh`. */
 const SEEDS = 125;
@@ -24,6 +28,13 @@ for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
 test.serial('seeds that have found rare faults break no rule', (t) => {
   for (const seed of [321, 1_832, 3_605, 900_135, 900_387, 900_832, 900_987, 901_304, 901_481, 902_477, 1_000_165])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
+});
+
+test.serial('no rule is broken if copies and journals are written in many small steps', async (t) => {
+  const lines: string[] = [];
+  const family = await withEdit(SMALL_STEPS, 'test/sim/judge/family', ({ FAMILY }: { FAMILY: Family }) => FAMILY);
+  const hasPassed = sweep(family, { from: SEEDS + 1, seeds: SEEDS_PER_TEST }, (line) => lines.push(line));
+  t.true(hasPassed, lines.join('\n'));
 });
 
 test.serial('the same seed gives the same run', (t) => {
