@@ -19,7 +19,7 @@ import type { WaitingPublish } from './waiting-publish.js';
 /** Shared, so it must not be changed. */
 const NO_ENTRIES: Entry[] = [];
 
-/** Going through this many entries costs no more than skipping them. */
+/** In a channel of up to this many entries, `#skipUnread` would save nothing. */
 const SHORT_CHANNEL = 8;
 
 export class Delivery {
@@ -132,7 +132,7 @@ export class Delivery {
     for (const log of this.#toRecheck) log.needsRecheck = false;
     this.#toRecheck = [];
     for (const channel of this.#behind) if (channel.slot.isServed) this.#catchUp(channel, now);
-    // replaced instead of cleared, because of the GC: see memory/numbered-list.ts
+    // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
     if (this.#behind.size > 0) this.#behind = new Set();
     this.#flushOutgoing(now);
     for (const channel of this.#gaps.keys()) this.#reportGap(channel, now);

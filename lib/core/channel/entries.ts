@@ -26,7 +26,7 @@ export class Entries extends Segments {
 
   // by id
 
-  /** Call it when the channel has a new entry. A channel without an index that is about to be trimmed may leave it out. */
+  /** Adds a new entry to the channel's index of ids, and creates that index once the channel needs one. */
   indexIds(channel: Channel, address: number): void {
     if (channel.ids !== null) return this.#addIds(channel, channel.ids, address);
     // history looks for the edits of each message that it lists

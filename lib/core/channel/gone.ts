@@ -13,7 +13,7 @@ import type { Channel } from './channel.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
 
-/** Later entries get higher stamps, which must still be exact numbers. */
+/** The highest stamp that a peer may send. It leaves room for later entries, whose stamps must still be safe integers. */
 const STAMP_MAX = Number.MAX_SAFE_INTEGER - 2 ** 40;
 
 /** Writes what a copy cannot learn from the channel's entries, because retention has removed them. */
@@ -48,7 +48,7 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
   store.deduplicator.learnRemoved(channel, removed.producers, now);
 }
 
-/** `followsAllValues`: see `CensusPart`. */
+/** Writes a census of the slot (census.ts). `followsAllValues`: the peer has been sent all kept values of the slot. */
 export function writeCensus(store: ChannelStore, slot: SlotState, followsAllValues: boolean, pieces: Pieces): void {
   const survivors: Survivor[] = [];
   for (const channel of slot.channels)

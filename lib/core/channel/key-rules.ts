@@ -6,6 +6,7 @@ import type { Channel } from './channel.js';
 import { findMessage, idEditedBy } from './edits.js';
 import { growthOf, isShown } from './keys.js';
 import type { ChannelStore } from './store.js';
+import { entryOfValue } from './values.js';
 
 export const KEY_EXISTS = refusal('exists');
 const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
@@ -42,7 +43,7 @@ export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, cla
   if (channel.parts.length === 1) return null;
   const keys = store.keys.of(channel.name);
   const newest = keys?.newestOf(claim.key!);
-  const value = newest && store.entryOfValue(keys!, newest);
+  const value = newest && entryOfValue(store, keys!, newest);
   if (value?.deletedAs === claim.id && value.isOfUser(claim.user)) return null;
   if (claim.seq > 0) return MAY_BE_BEATEN;
   // an app may repeat an id long after it got the key and removed it again

@@ -145,9 +145,9 @@ export class KeyStore {
     return entry.toEntry(entry.log, entry.channel, '');
   }
 
-  // what happens to the entries of channels; those that a clearing has deleted must not be passed
+  // events of a channel's entries; callers leave out the entries that a clearing has deleted
 
-  /** An entry with tagged fields was added to its channel. `isDisputed`: see `Dispute`. */
+  /** An entry with tagged fields was added to its channel. `isDisputed`: another owner has stored its message too. */
   onAdded(entry: EntryReader, isDisputed: boolean, now: number): void {
     this.#wasUsed = true;
     if (isDisputed) this.#dispute(entry, now);
@@ -170,7 +170,7 @@ export class KeyStore {
     if (key !== undefined) this.#keep(key, entry, entry.isErased || (!entry.isDeletion && this.isDeleted(entry)));
   }
 
-  /** An entry that another node has kept, or that is older than all in its channel. Returns whether it is its key's new value. */
+  /** Handles an entry that another node has kept, or that is older than all in its channel. Returns whether it is its key's new value. */
   onOlder(entry: EntryReader, isDeleted: boolean, now: number): boolean {
     const key = keptNameOf(entry)!;
     if (entry.isDeletion) {
@@ -180,14 +180,17 @@ export class KeyStore {
     }
     this.#wasUsed = true;
     const kept = this.of(entry.channel)?.kept.get(key);
-    if (kept !== undefined && kept.version > entry.version && entry.seq > 0 && !isDeleted) {
-      // the value is an earlier message of the same publisher, which has a higher version only because it was stored again
-      const { seq, user, publisher } = this.read(kept);
-      const isValue = kept.keys.newestOf(key)!.version === kept.version;
-      const value = this.disputes.get(subjectOf(entry))?.value;
-      if (isValue && entry.isFrom(user, publisher) && entry.seq > (value?.seq ?? seq)) this.#dispute(entry, now, true);
-    }
+    if (kept !== undefined && !isDeleted && this.#isOvertakenBy(kept, entry)) this.#dispute(entry, now, true);
     return this.#keep(key, entry, isDeleted || entry.isErased);
+  }
+
+  /** The key's value is an earlier message of the entry's publisher, and has a higher version only because it was stored again. */
+  #isOvertakenBy(kept: Kept, entry: EntryReader): boolean {
+    const isValue = kept.keys.newestOf(kept.key)!.version === kept.version;
+    if (!isValue || kept.version <= entry.version || entry.seq === 0) return false;
+    const { seq, user, publisher } = this.read(kept);
+    const disputed = this.disputes.get(subjectOf(entry))?.value;
+    return entry.isFrom(user, publisher) && entry.seq > (disputed?.seq ?? seq);
   }
 
   /** A deletion that retention has removed applies to the entry. */
@@ -226,7 +229,7 @@ export class KeyStore {
     }
   }
 
-  /** A duplicate does not count, unless it became the value before it was recognised. */
+  /** The key that the entry sets. A duplicate sets none, unless it became the value before it was recognised. */
   #keyOf(entry: EntryReader): string | undefined {
     const key = entry.tagged?.key;
     if (key === undefined || !entry.isDuplicate) return key;
@@ -245,7 +248,7 @@ export class KeyStore {
     const { channel, version, stamp } = entry;
     const { tagged } = entry;
     return this.#recordIn(channel, entry.slot, {
-      // the maps hold the first string for the key anyway
+      // reuse the string that the maps already hold, so that the key takes memory once
       key: this.of(channel)?.newestOf(key)?.key ?? key,
       version,
       stamp,
@@ -273,8 +276,8 @@ export class KeyStore {
   #keep(key: string, entry: EntryReader, isErased = entry.isErased): boolean {
     const { channel, version } = entry;
     const old = this.of(channel)?.kept.get(key);
-    if (old !== undefined && (old.version > version || (old.version === version && !this.#erases(old, isErased))))
-      return false;
+    if (old !== undefined && old.version > version) return false;
+    if (old?.version === version && !this.#erases(old, isErased)) return false;
     const bytes = keptCopyOf(entry, isErased ? entry.lengthWithoutData : undefined);
     const copy = this.#reader.read(bytes, 0);
     const isNew = this.#record(key, copy);

@@ -15,6 +15,7 @@ import type { Lease } from './lease.js';
 import type { Owner } from './owner.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
+import { entryOfValue, findValues } from './values.js';
 
 /** A value this young is not removed for its user, because the owner may not have heard yet that the user has joined. */
 const BOUND_GRACE_MS = 1_000;
@@ -88,10 +89,10 @@ export class KeyUpkeep {
     return this.#store.keys.of(channel)?.newestOf(value.key) === value;
   }
 
-  /** The new entry has a higher version than any that readers have, so all of them end up with this value. */
+  /** Publishes the right value or edit once more, with a higher version than any that readers have, so that all of them agree. */
   #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
-    // it is settled when the value is shown again, or removed
+    // the dispute of a hidden value waits until that value is shown again or removed
     if (key !== undefined && store.keys.of(channel)?.newestOf(key)?.isHidden) return;
     store.keys.disputes.delete(name);
     if (key === undefined) {
@@ -101,7 +102,7 @@ export class KeyUpkeep {
       return;
     }
     // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
-    const right = value ?? store.valuesOf(channel, new Set([key]))[0];
+    const right = value ?? findValues(store, channel, new Set([key]))[0];
     const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
     const newest = store.keys.of(channel)?.newestOf(key)?.version;
     const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
@@ -128,7 +129,7 @@ export class KeyUpkeep {
   }
 
   #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }): void {
-    const entry = this.#store.entryOfValue(keys, value);
+    const entry = entryOfValue(this.#store, keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
     const version = this.#versionAfter(value.version);
@@ -144,10 +145,10 @@ export class KeyUpkeep {
     return versionAfter(version, this.#ports.timeAt(this.#now));
   }
 
-  /** If it fails, the next owner or the next round does it. */
+  /** Nothing waits for the answer: if the publish fails, the next round or the next owner tries again. */
   #publish(message: OwnMessage): void {
     const stored = newEntry({ ...message, explicitId: this.#ports.random.name(8), publisher: '', seq: 0 });
-    // only the bytes have a hidden value
+    // a hidden value stays in the stored bytes, but readers get `null`
     const entry = message.hidden ? { ...stored, data: 'null' } : stored;
     this.#owner.append({ entry, firstTriedAt: this.#now, done: () => undefined }, this.#now);
   }

@@ -11,7 +11,7 @@ import type { Peer } from './peer.js';
 const RENEWALS = 6;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
-/** After this many times its length, callers may have given up and sent their requests to another node. */
+/** After a silence of this many leases, callers may have given up and sent their requests to another node. */
 export const LOST_FACTOR = 1.5;
 /** After a stall or a cut, it takes this long to read the requests that have waited in sockets. */
 export const WAITING_REQUESTS_MS = 250;
@@ -54,7 +54,7 @@ export class Lease {
     return this.#lapsedAt;
   }
 
-  /** As of the last `update`. */
+  /** Whether the lease was held at the last `update`. */
   get isHeld(): boolean {
     return this.#state === 'held';
   }
@@ -63,7 +63,7 @@ export class Lease {
     return this.isHeld && !this.#isSilentFor(this.#leaseMs, now);
   }
 
-  /** A request that this node has now may have waited so long that its caller has had it stored elsewhere, and written more since. */
+  /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
   isLost(now: number): boolean {
     return now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }

@@ -39,7 +39,7 @@ export interface ChannelsOptions {
   readonly history: HistoryLimits;
   /** The first rule whose pattern matches a channel applies to it. Other channels use `history`. */
   readonly rules: readonly ChannelRule[];
-  /** The first whose pattern matches a channel applies to it. Only owners apply it, so nodes may differ in it. */
+  /** The first limit whose pattern matches a channel applies to it. Only the owner checks it, so nodes may have different ones. */
   readonly keyLimits: readonly KeyLimits[];
   /** While a node that has failed may return, a removed key is remembered for up to this long. */
   readonly removedKeyTtlMs: number;
@@ -47,7 +47,7 @@ export interface ChannelsOptions {
   readonly formerHolderMs: number;
   /** Memory for all channels that this node holds. When it is full, the oldest messages are removed. */
   readonly historyBytesPerNode: number;
-  /** The most that a joining node gets of older entries. Each live node sends an equal part. */
+  /** The highest rate at which a joining node gets older entries. Each live node sends an equal part. */
   readonly fillBytesPerSecond: number;
   /**
    * The journal is rewritten when it has grown by this factor since the last rewrite, and is longer than `journalBytesMin`.

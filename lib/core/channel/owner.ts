@@ -20,6 +20,7 @@ import {
 } from '../types.js';
 import type { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
+import { isBeatenClaim } from './claims.js';
 import { type Copies, ROLE } from './copies.js';
 import type { OtherEntry } from './deduplicator.js';
 import type { Delivery } from './delivery.js';
@@ -61,7 +62,7 @@ export class Owner {
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
-  /** Earlier owners have appended nothing later than this, even by their clocks. */
+  /** No earlier owner has appended an entry after this time, even if its clock is ahead. */
   #takenOverAt = Number.NEGATIVE_INFINITY;
   /** The bound keys that were set since the last `takeBound`. */
   #bound: Entry[] = [];
@@ -144,9 +145,10 @@ export class Owner {
       if (verdict === 'duplicate') return this.#answerDuplicate(request, channel!, known, now);
       if (verdict !== 'store') return request.done(verdict);
     }
-    // before the order, because each refusal leaves a hole in the publisher's numbers
-    if (channel?.hasEnded && kind !== 'deletion' && request.entry.version === undefined)
-      return request.done(CHANNEL_ENDED);
+    // only deletions, and the values that this node itself removes or repeats, may follow the end
+    const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
+    // checked before the numbers, because the first such refusal leaves a hole in them
+    if (channel?.hasEnded && !mayFollowEnd) return request.done(CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
@@ -172,12 +174,13 @@ export class Owner {
     // the entries that are on their way may clear the channel, or give the key to another publisher
     if ((goesById || ifAbsent) && this.#ports.awaitsEntries(channel.slot.number)) return SLOT_MOVED;
     if (goesById && this.#mayBeFreed(channel, known, firstTriedAt)) {
-      // history hides a plain message that is stored again, until such a clearing comes
-      const isPlain = (kind ?? key ?? replaces) === undefined && known !== 'removed' && !channel.hasEnded;
-      return isPlain ? 'store' : MAY_BE_FREED;
+      // a plain message can be stored again, because history hides it unless such a clearing turns up
+      const isPlain = (kind ?? key ?? replaces) === undefined;
+      return isPlain && known !== 'removed' && !channel.hasEnded ? 'store' : MAY_BE_FREED;
     }
-    if (known !== 'removed') return ifAbsent && this.#store.isBeatenClaim(channel, known) ? KEY_EXISTS : 'duplicate';
-    return (ifAbsent ? refusalOfRemovedClaim(this.#store, channel, entry) : null) ?? 'duplicate';
+    if (!ifAbsent) return 'duplicate';
+    if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry) ?? 'duplicate';
+    return isBeatenClaim(this.#store.entries, this.#store.keys, channel, known) ? KEY_EXISTS : 'duplicate';
   }
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
@@ -204,7 +207,7 @@ export class Owner {
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
     const slot = this.#store.slot(channel.slot.number);
     const { key, kind, while: lasts } = request.entry;
-    // it must outrank an entry that the earlier owner could not commit, and that may still turn up
+    // a value or a deletion must outrank any entry that the earlier owner could not commit, and that may still turn up
     if (key !== undefined || kind === 'deletion') slot.raiseStamp(this.#store.stampAt(this.#takenOverAt));
     if (lasts !== undefined) this.#bound.push(request.entry);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);

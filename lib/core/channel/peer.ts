@@ -14,8 +14,8 @@ import type { WaitingPublish } from './waiting-publish.js';
 /** The backlog waits while this many of its bytes are unconfirmed, because new entries would have to queue behind them. */
 const BACKLOG_WINDOW_BYTES = 512 * 1024;
 /**
- * A step of the backlog that is confirmed later than the fastest push was costly, or reached a busy node. A joining peer then gets the
- * next one only after `factor` times that delay, up to `msMax`, and none while a confirmation is `overdueMs` late.
+ * If a joining peer confirms a step of the backlog more slowly than its fastest push, it is busy. The next step then waits for `factor`
+ * times that delay, but at most `msMax`. No step is sent while a confirmation is more than `overdueMs` late.
  */
 const LATE_REST = { factor: 8, msMax: 25, overdueMs: 2 } as const;
 
@@ -29,7 +29,7 @@ export interface LastEntry {
 export interface Batch {
   readonly number: number;
   readonly bytes: number;
-  /** How many of them are from the backlog. */
+  /** How many of the bytes are from the backlog. */
   readonly backlogBytes: number;
   readonly sentAt: number;
   readonly lastEntries: readonly LastEntry[];

@@ -132,7 +132,7 @@ export class Receiver {
       this.#store.addKept(entry, now);
       return true;
     }
-    // in a journal that is being rewritten, the rest of this push may skip the entry that has the value here
+    // a journal that is being rewritten may not have this value yet, and the rest of the push may skip its entry
     const newest = this.#store.keys.of(entry.channel)?.newestOf(entry.tagged!.key!);
     return newest?.version === entry.version && newest.length > 0;
   }
@@ -187,7 +187,7 @@ export class Receiver {
   #checkIsSame(log: SlotLog, entry: EntryReader): void {
     const address = log.recentAddress(entry.s);
     const held = address !== undefined && this.#store.entries.isHeld(address) ? this.#store.entries.at(address) : null;
-    // the journal gets the whole push, in which the entry may not be erased yet
+    // the journal gets the whole push, and with it the text of an entry that this node has already erased or removed
     if (held === null || held.isErased) this.#store.deletions.onDiscarded();
     if (held === null) return;
     if (held.stamp !== entry.stamp || held.length !== entry.length)
@@ -282,7 +282,10 @@ export class Receiver {
     for (const { peer, ask } of asks) if (peer.isUp) this.#answer(peer, ask, now);
   }
 
-  /** A peer accepts messages after `takeoverTimeoutMs`, so it gets the entries before that, but the answer only a lease later. */
+  /**
+   * Handles the requests that have waited too long for a new table. The asking peer accepts messages after `takeoverTimeoutMs`, so
+   * it gets the entries now. It gets the answer, which lets it judge keys, only one lease later.
+   */
   answerOverdueAsks(now: number): void {
     const overdue = this.#asks.filter(({ until }) => until <= now);
     this.#asks = this.#asks.filter(({ until }) => until > now);

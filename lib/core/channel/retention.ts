@@ -112,8 +112,8 @@ export class Retention {
   // logs
 
   /**
-   * 1.0.0-rc.2 has kept no record of the logs that it forgot, so values from its files and nodes may be of no known log. Values
-   * come before the logs of their slot, so a node that has a later log has had all of them.
+   * Release 1.0.0-rc.2 kept no record of the logs that it forgot, so a value from its files or nodes may belong to no known log.
+   * Values are sent before the logs of their slot, so this node has had all such values that are older than a log which it holds.
    */
   countOldValuesAsSeen(slot: SlotState, now: number): void {
     const store = this.#store;

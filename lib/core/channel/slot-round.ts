@@ -1,6 +1,6 @@
 /**
  * Visits all slots: the first hundred at once, and the others in slices. One join starts several rounds within moments, so a new
- * round takes the place of one that is under way, and begins where that has come to.
+ * round takes the place of one that is under way, and continues from the slot that it had reached.
  */
 import { COST, type Slices } from '../slices.js';
 import type { SlotState } from './slot.js';

@@ -107,7 +107,7 @@ export class SlotState implements ParentSlot {
     return this.#forgottenLogs;
   }
 
-  /** This node has had the entries up to this stamp of the logs that it no longer knows by name. */
+  /** Of the logs whose names this node has forgotten, it has had all entries up to this stamp. */
   get unlistedUpTo(): number {
     return this.#unlistedUpTo;
   }

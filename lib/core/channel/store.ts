@@ -3,7 +3,7 @@
  * ids always match them.
  */
 import type { GapReason } from '../../wire/client.js';
-import { type Entry, idToDelete } from '../../wire/entry.js';
+import { idToDelete } from '../../wire/entry.js';
 import { placeEntry, roomFor, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryBytes } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
@@ -15,24 +15,25 @@ import { EvictedNames } from '../memory/evicted-names.js';
 import { UserBytes } from '../memory/user-bytes.js';
 import { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
-import { Deduplicator } from './deduplicator.js';
+import { isBeatenClaim } from './claims.js';
+import { Deduplicator, type OtherEntry } from './deduplicator.js';
 import { Deletions } from './deletions.js';
 import { Entries } from './entries.js';
 import { KeyStore } from './key-store.js';
-import { type Keys, keptNameOf, type Newest } from './keys.js';
+import { keptNameOf } from './keys.js';
 import { SlotLog, type Writer } from './log.js';
 import { type ChannelsOptions, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
 import { SlotState } from './slot.js';
 
-/** Heap bytes of a channel, a producer, a deletion and an entry's address, with their places in lists and maps, at 1 message per channel. */
+/** Heap bytes of each such object, including its share of lists and maps, measured with one message in each channel. */
 const CHANNEL_BYTES = 420;
 const PRODUCER_BYTES = 90;
 const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
-/** The average of an id in `KnownIds`. */
+/** The average bytes of an id in `KnownIds`. */
 const ID_BYTES = 18;
-/** A map is rebuilt from time to time as its keys change, which takes a quarter of a second with half a million channels. */
+/** Channels are spread over this many maps, because V8 takes a quarter of a second to rebuild one map of half a million. */
 const CHANNEL_MAPS = 128;
 /** Copies of a channel without history still keep this many messages, because the owner may die before it delivers them. */
 const MESSAGES_ON_COPIES = 32;
@@ -57,13 +58,13 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
-  /** Slots that have got a kept entry of a log which they did not know, and when they got the last. */
+  /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
   readonly #ports: StorePorts;
-  /** In the order in which they were created, and by number. */
+  /** The slots, in the order in which they were created. */
   readonly #slots: SlotState[] = [];
   readonly #slotsByNumber: (SlotState | undefined)[];
-  /** By name, in up to `CHANNEL_MAPS` maps. */
+  /** The channels by name, in up to `CHANNEL_MAPS` maps. */
   readonly #channels: (Map<string, Channel> | undefined)[] = [];
   #channelCount = 0;
   #channelBytes = 0;
@@ -126,7 +127,7 @@ export class ChannelStore {
     return ofEntries + ofDuplicates + deletions.count * DELETION_BYTES + ofChannels;
   }
 
-  /** Roughly how much memory all entries and channels have taken that were ever added. */
+  /** Roughly the bytes of all entries and channels that were ever added. It never falls. */
   get addedBytes(): number {
     return this.#addedBytes;
   }
@@ -199,7 +200,7 @@ export class ChannelStore {
     return Math.max(this.stampAt(now), slot.lastStamp + 1);
   }
 
-  /** Appends a publish to a log of this process. `askedAt`: see `Deletion`. */
+  /** Appends a publish to a log of this process. `askedAt` is when its publisher first tried it, which matters for a deletion. */
   append(log: SlotLog, channel: Channel, unplaced: EntryBytes, now: number, askedAt = now): void {
     const slot = this.slot(log.slot.number);
     if (!log.isOwn || !slot.isServed) throw new InvariantBroken(`log ${log.id} does not belong to this process`);
@@ -236,14 +237,17 @@ export class ChannelStore {
     return null;
   }
 
-  /** Adds the value of a key, or a deletion, that is in no log any more. If it changes the state, readers get a gap, and so load that again. */
+  /**
+   * Adds the value of a key, or a deletion, that retention has removed from its channel on another node. If that changes the
+   * channel's state, its readers get a gap, which makes them load the state again.
+   */
   addKept(entry: EntryReader, now: number): void {
     const slot = this.slot(entry.slot);
     if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return;
     const channel = this.#channelOf(slot, entry, now);
-    // its sender has removed all before it, which this node must do before it can forget a tombstone again
+    // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
     if (!slot.hasSeen(entry)) this.removeUpTo(channel, entry.stamp, now);
-    // or the next value could get a lower version than this one
+    // otherwise the next value could get a lower version than this one
     slot.raiseStamp(entry.stamp);
     if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
     this.#addedBytes += entry.length;
@@ -256,14 +260,14 @@ export class ChannelStore {
     if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
   }
 
-  /** Whether this node has had a value that a peer keeps, and keeps none for its key: it is still in its channel, or is gone. */
+  /** Whether a kept value from a peer is no news: this node has had it, and either still holds it in its channel or knows it is gone. */
   hasHad(value: EntryReader): boolean {
     if (value.isNull || value.isDeletion) return false;
     const isKept = this.keys.of(value.channel)?.kept.has(value.tagged!.key!) ?? false;
     return !isKept && (this.findSlot(value.slot)?.hasSeen(value) ?? false);
   }
 
-  /** When the oldest of the entries and values that were received since the last call was published; infinity if none was. */
+  /** The time of the oldest entry or value that has arrived since the last call; infinity if none has. */
   takeOldestReceivedTime(): number {
     const time = this.#oldestReceivedTime;
     this.#oldestReceivedTime = Number.POSITIVE_INFINITY;
@@ -287,15 +291,10 @@ export class ChannelStore {
     if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
-    if (entry.hasTags && !channel.isCleared(entry)) {
-      // no reader gets a duplicate that its owner knew to be one
-      const isDisputed =
-        known !== null && !log.isOwn && (known === 'removed' || !this.entries.at(known).isOfLog(log.id));
-      this.keys.onAdded(this.entries.at(address), isDisputed, now);
-    }
-    // an entry that turns out to be the duplicate may be the value of another key, if an app has given two messages one id
-    if (typeof known === 'number' && this.entries.at(known).isDuplicate && this.entries.at(known).hasTags)
-      this.#disputeUnlessCleared(channel, known, now);
+    const isDisputed = this.#isDisputed(log, known);
+    if (entry.hasTags && !channel.isCleared(entry)) this.keys.onAdded(this.entries.at(address), isDisputed, now);
+    if (typeof known === 'number') this.#disputeIfHidden(channel, known, now);
+    // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     // a value that a node has published again is older than its entry, so even a deletion that is removed may apply to it
     if (entry.isDeletion || channel.hasDeletions || entry.valueStamp < stamp)
@@ -303,9 +302,16 @@ export class ChannelStore {
     this.checkLimit(channel);
   }
 
-  #disputeUnlessCleared(channel: Channel, address: number, now: number): void {
+  /** Whether readers may have got either entry of a message that is stored twice. None gets a duplicate that its own owner recognised. */
+  #isDisputed(log: SlotLog, other: OtherEntry | null): boolean {
+    if (other === null || log.isOwn) return false;
+    return other === 'removed' || !this.entries.at(other).isOfLog(log.id);
+  }
+
+  /** A held entry that turns out to be the duplicate may be the value of another key, if an app has given two messages one id. */
+  #disputeIfHidden(channel: Channel, address: number, now: number): void {
     const entry = this.entries.at(address);
-    if (!channel.isCleared(entry)) this.keys.onAdded(entry, true, now);
+    if (entry.isDuplicate && entry.hasTags && !channel.isCleared(entry)) this.keys.onAdded(entry, true, now);
   }
 
   /** The entry as readers and copies may see it; valid until the next entry is read. */
@@ -314,61 +320,8 @@ export class ChannelStore {
     return this.entries.at(address);
   }
 
-  /**
-   * Whether the entry has `ifAbsent`, and did not get its key. An owner that is cut off or dies may append one that it cannot commit,
-   * and the next owner then gives the key to another publisher.
-   */
-  isBeatenClaim(channel: Channel, address: number): boolean {
-    if (channel.parts.length === 1 || !this.entries.at(address).tagged?.ifAbsent) return false;
-    const { stamp, version, tagged } = this.entries.at(address);
-    const { log } = this.entries.partAt(channel, address);
-    const hasSuccessor = channel.parts.some((part) => part.log !== log && part.log.lastStamp >= stamp);
-    if (!hasSuccessor || this.keys.of(channel.name)?.newestOf(tagged!.key!)?.version === version) return false;
-    for (const other of this.entries.between(channel, stamp, Number.POSITIVE_INFINITY)) {
-      const next = this.entries.at(other);
-      // if the key's next entry is a claim too, its owner saw no value, and so did not know this one
-      if (next.tagged?.key === tagged!.key && !next.isDuplicate && next.version > version)
-        return next.tagged!.ifAbsent === true && !next.isOfLog(log.id);
-    }
-    return false;
-  }
-
-  /** The address of a key's newest entry; undefined if that is no longer in its channel, but kept. */
-  addressOfValue(keys: Keys, { key, version, stamp }: Newest): number | undefined {
-    if (keys.kept.get(key)?.version === version) return undefined;
-    for (const address of this.entries.between(this.channel(keys.channel)!, stamp, stamp))
-      if (this.entries.at(address).version === version) return address;
-    throw new InvariantBroken(`the value of a key in ${keys.channel} is neither held nor kept`);
-  }
-
-  /** Valid until the next entry is read. */
-  entryOfValue(keys: Keys, newest: Newest): EntryReader {
-    const address = this.addressOfValue(keys, newest);
-    return address === undefined ? this.keys.read(keys.kept.get(newest.key)!) : this.entries.at(address);
-  }
-
-  /** The newest entry of each of these keys, in the channel or kept. It scans the channel, so it is for rare cases. */
-  valuesOf(name: string, keys: ReadonlySet<string>, counts: (address: number) => boolean = () => true): Entry[] {
-    const channel = this.channel(name);
-    const newest = new Map<string, { readonly version: string; readonly address: number }>();
-    for (let i = 0; i < (channel?.length ?? 0); i++) {
-      const address = channel!.at(i)!;
-      const entry = this.entries.at(address);
-      const key = entry.tagged?.key;
-      if (key === undefined || !keys.has(key) || entry.isDuplicate || channel!.isCleared(entry)) continue;
-      const { version } = entry;
-      if (version > (newest.get(key)?.version ?? '') && counts(address)) newest.set(key, { version, address });
-    }
-    return [...keys].flatMap((key) => {
-      const [kept, held] = [this.keys.of(name)?.kept.get(key), newest.get(key)];
-      if (kept !== undefined && kept.version > (held?.version ?? '')) return this.keys.toEntry(kept);
-      const entry = held && this.entries.at(held.address);
-      return entry?.toEntry(entry.log, name, '') ?? [];
-    });
-  }
-
   channelAt(address: number): Channel {
-    // the channel exists, so the time 0 is not used
+    // the time is only needed to create a channel, and this one exists
     const entry = this.entries.at(address);
     return this.#channelOf(this.slot(entry.slot), entry, 0);
   }
@@ -390,20 +343,19 @@ export class ChannelStore {
     // with a history of 1, the end of a channel must not push out its last value
     const room = messages > 0 && channel.endsWithoutContent ? messages + 1 : messages;
     if (channel.bytes > limits.bytes) return true;
-    // the removals of keys that follow the end must not push it out either
-    return channel.messages > room && !(room > 0 && channel.hasEnded && this.#beginsWithEnd(channel));
-  }
-
-  #beginsWithEnd(channel: Channel): boolean {
-    return this.entries.stampOf(channel.at(0)!) === channel.endStamp;
+    if (channel.messages <= room) return false;
+    // the removals of keys that follow the end of a channel must not push that end out
+    const beginsWithEnd = channel.hasEnded && this.entries.stampOf(channel.at(0)!) === channel.endStamp;
+    return room === 0 || !beginsWithEnd;
   }
 
   /** Call it when the channel has grown, or may keep less than before. */
   checkLimit(channel: Channel): void {
     if (this.isOverLimit(channel)) this.#overLimit.add(channel);
-    // replaced when it is empty, because of the GC: see memory/numbered-list.ts
-    else if (this.#overLimit.size > 0 && this.#overLimit.delete(channel) && this.#overLimit.size === 0)
-      this.#overLimit = new Set();
+    else if (this.#overLimit.size > 0 && this.#overLimit.delete(channel)) {
+      // a new set is cheaper for the garbage collector than an old one that is reused: see ../memory/numbered-list.ts
+      if (this.#overLimit.size === 0) this.#overLimit = new Set();
+    }
   }
 
   /** Channels that hold more than they may keep. */
@@ -422,7 +374,7 @@ export class ChannelStore {
     const address = channel.at(0)!;
     if (channel.hasDeletions || channel.clearedStamp > 0) this.deletions.onRemoving(channel, address);
     const part = this.entries.partAt(channel, address);
-    const isFree = freesId || this.isBeatenClaim(channel, address);
+    const isFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
     const entry = this.entries.at(address);
     this.deduplicator.onEntryRemoved(channel, entry, isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember', now);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
@@ -440,9 +392,10 @@ export class ChannelStore {
     let hadUndelivered = false;
     while (channel.length > 0 && this.entries.stampOf(channel.at(0)!) <= stamp) {
       hadUndelivered ||= !this.mayRemoveFirst(channel);
-      // a claim may have been beaten by one of the missed entries; if it has won, the sender passes its id on
-      const { stamp: first, tagged } = this.entries.at(channel.at(0)!);
-      this.removeFirst(channel, 'size', now, first < this.stampAt(now - this.options.idTtlMs) || tagged?.ifAbsent);
+      const first = this.entries.at(channel.at(0)!);
+      const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
+      // one of the missed entries may have beaten a claim; if the claim has won, the peer sends its id
+      this.removeFirst(channel, 'size', now, hasIdExpired || first.tagged?.ifAbsent);
       this.deletions.onDiscarded();
     }
     channel.raiseRemovedStamp(stamp);
@@ -459,7 +412,7 @@ export class ChannelStore {
 
   // forgetting
 
-  /** If the channel is forgotten, `forgetChannel` has done this. */
+  /** A tombstone of the channel was forgotten, so a copy that has missed entries of the channel now needs a census. */
   #onPurged(name: string): void {
     for (const { log, last } of this.channel(name)?.parts ?? []) log.raisePurgedUpTo(last);
   }
@@ -482,7 +435,7 @@ export class ChannelStore {
     this.forgetChannel(channel);
   }
 
-  /** Removes everything of a slot that other nodes hold, as if this node had never had it. Its entries take most of the time. */
+  /** Removes a slot that other nodes hold, as if this node had never had it. To keep this short, remove its entries first. */
   giveUp(slot: SlotState, now: number): void {
     for (const channel of [...slot.channels]) {
       while (channel.length > 0) this.removeFirst(channel, 'size', now);
@@ -496,7 +449,7 @@ export class ChannelStore {
   forgetLog(log: SlotLog): void {
     const slot = this.slot(log.slot.number);
     slot.removeLog(log);
-    // a node that has only skipped the log does not know its stamps, but they are older than that
+    // if this node has never held an entry of the log, it knows only that all were written before the log became empty
     const stamp = log.lastStamp || Math.max(1, this.stampAt(log.emptySince));
     if (log.end > 0) slot.onForgotten(log.id, log.end, stamp);
   }

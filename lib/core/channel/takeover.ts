@@ -33,7 +33,7 @@ interface Unanswered {
   /** One of the silent peers may still act as the owner of these slots, until `leasesEndAt`. */
   slots: ReadonlySet<Slot>;
   readonly leasesEndAt: number;
-  /** This node held nothing of these, and so still knows nothing. It waits for linked peers until `until`. */
+  /** The slots of which this node held nothing. Only a silent peer may know them, so it waits for linked peers until `until`. */
   readonly empty: ReadonlySet<Slot>;
   readonly until: number;
 }
@@ -56,8 +56,9 @@ export class Takeover {
   readonly #rounds = new Map<number, Round>();
   /** Slots about which the peers have not been asked yet. The next round begins at `#askAt`. */
   readonly #gained = new Set<Slot>();
-  /** When the last round began, or the first may begin; and when the last of all must begin. */
+  /** When the last round began, or when the first may begin. */
   #askedAt = 0;
+  /** By this time the peers must have been asked about all gained slots. */
   #askAllBy = 0;
   readonly #hurried = new Set<Slot>();
   #lastStep: Round | null = null;

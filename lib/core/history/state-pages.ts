@@ -7,6 +7,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { Channel } from '../channel/channel.js';
 import { isKeptDeletion, isShown, type Keys, type Newest } from '../channel/keys.js';
 import type { ChannelStore } from '../channel/store.js';
+import { addressOfValue, findValues } from '../channel/values.js';
 import type { Entry } from '../types.js';
 
 /** Null if the reader has to ask again. `after`: the version of the last entry that it has; '' for the first page. */
@@ -34,14 +35,14 @@ export function statePage(
     }
   }
   // these are older than the rest of the page, so they cannot be on a page that another one follows
-  const earlier = store.valuesOf(name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
+  const earlier = findValues(store, name, uncommitted, (address) => store.entries.isDelivered(channel!, address));
   const fits = earlier.reduce((sum, entry) => sum + lengthOf(entry), 0) <= LIMITS.statePageBytes;
   if (fits) return { entries: [...earlier, ...entries], complete: true };
   return entries.length > 0 ? { entries, complete: false } : null;
 }
 
 function committedEntry(store: ChannelStore, keys: Keys, channel: Channel | undefined, newest: Newest): Entry | null {
-  const address = store.addressOfValue(keys, newest);
+  const address = addressOfValue(store, keys, newest);
   if (address === undefined) return store.keys.toEntry(keys.kept.get(newest.key)!);
   if (!store.entries.isDelivered(channel!, address)) return null;
   const entry = store.entries.at(address);
