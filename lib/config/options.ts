@@ -139,6 +139,8 @@ export interface NodeOptions {
   /** Start without secrets even if other machines can reach the node. */
   readonly insecure: boolean;
   readonly console: boolean;
+  /** Serve the clients of Centrifugo, and its server API. */
+  readonly centrifugo: boolean;
   /** Directory whose files are served to browsers below `/`; '' serves none. */
   readonly assets: string;
   /** Addresses to which clients may open a byte stream, each as `NAME=HOST:PORT`. */
@@ -423,6 +425,14 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     default: true,
     group: 'operation',
     help: 'serve the web console at /console',
+  }),
+  option('centrifugo', {
+    name: 'centrifugo',
+    placeholder: '',
+    kind: flag,
+    default: false,
+    group: 'operation',
+    help: "serve Centrifugo's clients at /connection/websocket, and its server API at /api",
   }),
   option('sockets', {
     name: 'socket',

@@ -24,6 +24,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   ws: ['node', 'client'],
   '@libp2p/crypto': ['node'],
+  'protons-runtime': ['node'],
   pg: ['node'],
   redis: ['node'],
   '@platformatic/kafka': ['node'],

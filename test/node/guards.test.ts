@@ -146,7 +146,7 @@ const RENEWALS: Readonly<Record<string, Partial<NewToken>>> = {
 };
 
 async function startGuarded(t: ExecutionContext, options: CreateNodeOptions): Promise<Node> {
-  const node = await createNode({ port: 0, tokenSecret: SECRET, apiKey: API_KEY, ...options });
+  const node = await createNode({ port: 0, tokenSecret: SECRET, apiKey: API_KEY, centrifugo: true, ...options });
   node.on('warning', () => undefined);
   t.teardown(() => node.close({ drain: false }));
   return node;

@@ -260,6 +260,7 @@ test('simultaneous requests with the same token verify it only once', async (t) 
     tokenIssuer: '',
     tokenLifetimeMs: DAY_S * 1_000,
     tokenRequireChannels: false,
+    centrifugo: false,
   };
   const tokens = new Tokens(options, { warn: () => undefined, keysRemoved: () => undefined });
   const token = await sign({ sub: 'alice' });

@@ -1,7 +1,9 @@
 /** A plain client for each door of a node, all with the same few methods. */
 import type { ExecutionContext } from 'ava';
+import type { ProtocolCommand } from '../../lib/node/doors/centrifugo/schema.js';
 import type { Node } from '../../lib/node/node.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
+import { PlainClient } from '../centrifugo/plain-client.js';
 import { clientMsgpack, readServerMsgpack } from '../wire/client-msgpack.js';
 import { call, post, TestSocket, TestStream, until } from './running.js';
 
@@ -104,9 +106,31 @@ const overLongPoll: Enter = async (_t, node, visit) => {
   };
 };
 
+function overCentrifugo(encoding: 'json' | 'protobuf'): Enter {
+  return async (t, node, { token, origin }) => {
+    const client = new PlainClient(t, node.url, encoding, origin ? { origin } : {});
+    const succeeds = async (command: ProtocolCommand) =>
+      client.ask(command).then(
+        ({ error }) => !error,
+        () => false,
+      );
+    await succeeds({ connect: { token } });
+    return {
+      read: (channel) => succeeds({ subscribe: { channel } }),
+      history: (channel) => succeeds({ history: { channel, limit: 10 } }),
+      publish: (channel, data) => succeeds({ publish: { channel, data: JSON.stringify(data) } }),
+      renew: (token) => void succeeds({ refresh: { token } }),
+      received: () => client.publications().map(({ data }) => JSON.parse(data as string)),
+      wasStopped: () => client.closed !== undefined || client.pushes('unsubscribe').length > 0,
+    };
+  };
+}
+
 export const DOORS: Readonly<Record<string, Enter>> = {
   'WebSocket with JSON': overWebSocket('json'),
   'WebSocket with MessagePack': overWebSocket('msgpack'),
   'SSE and POST': overSse,
   'long-poll and POST': overLongPoll,
+  'Centrifugo with JSON': overCentrifugo('json'),
+  'Centrifugo with Protobuf': overCentrifugo('protobuf'),
 };

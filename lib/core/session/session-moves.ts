@@ -191,7 +191,8 @@ export class SessionMoves {
     let surplus = givesSurplus ? shares.surplus : 0;
     for (const session of this.#parts.sessions.admitted) {
       yield COST.item;
-      if (session.state !== 'open' || !session.movable || session.mustRelay) continue;
+      const mayMove = session.movable === 'when-leaving' ? isLeaving : session.movable && !session.mustRelay;
+      if (session.state !== 'open' || !mayMove) continue;
       // any node serves a client that only publishes equally well, so it stays until this node leaves
       if (session.homeChannel === '' && !(session.hasPublished && isLeaving)) continue;
       if (this.#fitsAnywhere(session)) {

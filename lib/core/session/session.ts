@@ -90,7 +90,7 @@ export class Session {
   /** This node must serve the client, whatever the table says. */
   mustRelay: boolean;
   readonly #isPlaced: boolean;
-  readonly movable: boolean;
+  readonly movable: SessionRequest['movable'];
   readonly directUrlOf: SessionRequest['directUrlOf'];
   /** When the client first connected, perhaps to another node, in milliseconds since 1970. */
   readonly firstConnectedAt: number;

@@ -185,7 +185,7 @@ export class Sessions implements SessionHost {
     ) {
       const session = this.#toNotify.pop();
       if (session === undefined) break;
-      if (session.state !== 'open' || !session.movable) continue;
+      if (session.state !== 'open' || session.movable !== true) continue;
       const next = this.#fallbacksOf(session);
       const hash = hashOfFallbacks(next, spreadMs);
       if (hash === session.toldFallbacks) continue;

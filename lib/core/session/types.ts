@@ -74,8 +74,11 @@ export interface SessionRequest {
   readonly relay: boolean;
   /** The transport has already decided that the client is not redirected. It may still be moved later. */
   readonly isPlaced?: boolean;
-  /** False if the client cannot follow a `move` (a plain EventSource, a long-poll). Then it stays at this node. */
-  readonly movable: boolean;
+  /**
+   * False if the client cannot follow a `move` (a plain EventSource, a long-poll). Then it stays at this node. `when-leaving`: it
+   * cannot choose a node, but reconnects when it is told to, so it only gets a `move` if this node leaves.
+   */
+  readonly movable: boolean | 'when-leaving';
   /** Present if the nodes relay, but this client can reach other nodes than this one. */
   readonly directUrlOf?: DirectUrlOf | undefined;
   /** When the client first connected, in milliseconds since 1970. */

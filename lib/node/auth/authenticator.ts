@@ -113,6 +113,19 @@ export class Authenticator {
     return { ...access, firstConnectedAt, grants: { ...access.grants, ...(decisions && { decisions }) } };
   }
 
+  /** For a token that a connected client shows for one channel. @throws HalodError */
+  async verifyChannelToken({ user, firstConnectedAt }: ClientAccess, channel: string, token: string): Promise<Access> {
+    try {
+      const principal = await this.#tokens!.verify(token);
+      if (principal.channel === channel && principal.user === user)
+        return this.#checkRevoked({ firstConnectedAt, ...principal });
+      throw new HalodError('forbidden', 'the token is for another channel or user');
+    } catch (error) {
+      this.#ports.stats.refusedTokens++;
+      throw error;
+    }
+  }
+
   #checkRevoked(access: Access): Access {
     this.#ports.permissions().checkNotRevoked(access);
     return access;
@@ -172,7 +185,12 @@ export class Authenticator {
       if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
       if (hasKey && token.split('.').length !== 3)
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
-      return this.#appGate.restrict(await this.#tokens!.verify(token), request);
+      const principal = await this.#tokens!.verify(token);
+      if (principal.channel === undefined) return this.#appGate.restrict(principal, request);
+      throw new HalodError(
+        'unauthorized',
+        'a token with the claim channel is for a subscription, not for a connection',
+      );
     } catch (error) {
       this.#ports.stats.refusedTokens++;
       throw error;

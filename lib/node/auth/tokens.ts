@@ -23,11 +23,28 @@ export interface Principal {
   readonly keyId: string;
   /** Patterns of the sockets that the token allows; absent if there is no token. */
   readonly sockets?: readonly string[];
+  /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
+  readonly channel?: string;
+  /** With `--centrifugo`: the channels to which that door subscribes the client by itself, as far as `grants` allow them. */
+  readonly subscriptions?: readonly string[];
+}
+
+/** Another token of the same issuer may be accepted. */
+export class ExpiredToken extends HalodError {
+  constructor() {
+    super('unauthorized', 'the token has expired');
+  }
 }
 
 export type TokenOptions = Pick<
   NodeOptions,
-  'tokenSecret' | 'tokenJwks' | 'tokenAudience' | 'tokenIssuer' | 'tokenLifetimeMs' | 'tokenRequireChannels'
+  | 'tokenSecret'
+  | 'tokenJwks'
+  | 'tokenAudience'
+  | 'tokenIssuer'
+  | 'tokenLifetimeMs'
+  | 'tokenRequireChannels'
+  | 'centrifugo'
 >;
 
 export interface TokenPorts {
@@ -157,7 +174,7 @@ export class Tokens {
   /** null if none of the keys has signed the token. */
   async #checkWith(keys: readonly VerificationKey[], token: string): Promise<Principal | null> {
     const { jwtVerify, errors } = await import('jose');
-    const { tokenIssuer, tokenLifetimeMs } = this.#options;
+    const { tokenIssuer, tokenLifetimeMs, centrifugo } = this.#options;
     for (const { id, key } of keys) {
       const isSymmetric = key.type === 'secret';
       try {
@@ -168,8 +185,10 @@ export class Tokens {
           ...(tokenIssuer === '' ? {} : { issuer: tokenIssuer }),
         });
         this.#checkAudience(payload);
+        if (centrifugo && payload['channel']) return { ...readChannelToken(payload, tokenLifetimeMs), keyId: id };
         this.#checkChannelsClaim(payload, isSymmetric);
-        return { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
+        const principal = { ...readClaims(payload, tokenLifetimeMs, isSymmetric ? ['*'] : []), keyId: id };
+        return centrifugo ? Object.assign(principal, { subscriptions: subscriptionsOf(payload) }) : principal;
       } catch (error) {
         if (!(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
       }
@@ -252,7 +271,7 @@ function checkForm(token: string): void {
 
 function toHalodError(error: unknown, errors: typeof import('jose')['errors']): HalodError {
   if (error instanceof HalodError) return error;
-  if (error instanceof errors.JWTExpired) return new HalodError('unauthorized', 'the token has expired');
+  if (error instanceof errors.JWTExpired) return new ExpiredToken();
   if (error instanceof errors.JWTInvalid) return invalid('its claims are not a JSON object');
   if (!(error instanceof errors.JWTClaimValidationFailed)) return invalid('its header or signature cannot be read');
   const { claim, reason, payload } = error;
@@ -305,6 +324,20 @@ function readClaims(
     sockets: Array.isArray(sockets) ? sockets.filter((name) => typeof name === 'string') : [],
     grants: { ...readChannels(payload['channels'] ?? defaultChannels), ...times, ...id },
   };
+}
+
+/** A token with the claim `channel` allows reading that one. A `*` in its name would allow others, so then it allows none. */
+function readChannelToken(payload: JWTPayload, lifetimeMs: number): Omit<Principal, 'keyId'> {
+  const { channel } = payload;
+  if (typeof channel !== 'string') throw invalid(`its channel must be a string, not ${typeOf(channel)}`);
+  const channels = { sub: channel.includes('*') ? [] : [channel] };
+  return { ...readClaims({ ...payload, channels }, lifetimeMs, []), channel };
+}
+
+/** The names in the claim `subs`, and in `channels` if that is a list. A pattern is not a name. */
+function subscriptionsOf({ channels, subs }: JWTPayload): readonly string[] {
+  const listed = Array.isArray(channels) ? (channels as string[]).filter((name) => !name.includes('*')) : [];
+  return [...new Set([...listed, ...Object.keys(typeof subs === 'object' ? (subs ?? {}) : {})])];
 }
 
 function readUser(sub: string): string {

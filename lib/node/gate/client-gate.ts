@@ -23,7 +23,7 @@ const HELD_COMMANDS_MAX = 4_096;
 
 export abstract class ClientGate<Command> extends ClientConnection implements Pausable {
   /** The commands that have arrived during `waitFor`; null at other times. */
-  #held: Command[] | null = null;
+  #held: { readonly commands: Command[]; readonly isLong: boolean } | null = null;
   /** Null unless the app is being asked about a message. */
   #waiting: WaitingMessages | null = null;
   /** Closes the connection of a client that does not identify itself in time. */
@@ -40,6 +40,10 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   receive(data: Buffer, isBinary: boolean): boolean {
     this.alive = true;
     if (this.context.wasStalled()) return true;
+    if (this.#held !== null) {
+      this.pause();
+      return false;
+    }
     if (this.allowance?.pauseIfMustWait(this, this.session?.user ?? '')) return false;
     readingFrom = this;
     messagesRead = 0;
@@ -66,7 +70,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
 
   /** False during `waitFor`, while too much waits for the app, and while the user or the address has sent too much. */
   protected mayRead(): boolean {
-    return this.#held === null && !this.#waiting?.isFull && this.allowance?.spend(this, 0, 0) !== true;
+    return (this.#held?.isLong ?? true) && !this.#waiting?.isFull && this.allowance?.spend(this, 0, 0) !== true;
   }
 
   /** `messages`: how many the command counts as in the quotas. */
@@ -75,21 +79,29 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
     messagesRead += messages;
     if (this.#held === null) this.handle(command);
     // with a session, only the rest of one frame is held, and its size is limited
-    else if (this.session !== null || this.#held.length < HELD_COMMANDS_MAX) this.#held.push(command);
+    else if (this.session !== null || this.#held.commands.length < HELD_COMMANDS_MAX) this.#held.commands.push(command);
     else this.closeWith(plainError('too-many'));
   }
 
-  /** Holds back the following commands until the answer is there. */
-  protected waitFor<T>(answer: Promise<T>, proceed: (value: T) => void, refuse: (refusal: HalodError) => void): void {
+  /**
+   * Holds back the following commands until the answer is there. `isLong`: the client may give up meanwhile. To notice that, the
+   * connection is only paused if another frame arrives.
+   */
+  waitFor<T>(
+    answer: Promise<T>,
+    proceed: (value: T) => void,
+    refuse: (refusal: HalodError) => void,
+    isLong = false,
+  ): void {
     const { boundary } = this.context;
-    const held: Command[] = [];
-    this.#held = held;
-    this.pause();
+    const commands: Command[] = [];
+    this.#held = { commands, isLong };
+    if (!isLong) this.pause();
     const settle = (act: () => void): void => {
       if (this.isClosed) return;
       this.#held = null;
       act();
-      for (const command of held) this.accept(command, 0);
+      for (const command of commands) this.accept(command, 0);
       this.resume();
     };
     const fail = (refusal: HalodError): void => this.closeWith(refusal);
@@ -145,7 +157,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   }
 
   /** Passes the message to the session, after the app has decided about it and about all earlier ones. */
-  protected request(message: ClientMessage): void {
+  request(message: ClientMessage): void {
     if (message.type === 'ping' || (this.#waiting === null && !this.#needsApp(message))) return this.#perform(message);
     const waiting = this.#waiting ?? this.#beginWaiting();
     const check = this.#ask(message, waiting.turns);
@@ -206,6 +218,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   /** The node closes the connection, so nothing that still waits takes effect. */
   protected dropInput(): void {
     this.isClosed = true;
+    this.#held = null;
     this.#waiting = null;
   }
 

@@ -28,8 +28,8 @@ export abstract class ClientConnection
 {
   alive = true;
   pingBucket = 0;
-  protected readonly context: NodeContext;
-  protected session: Session | null = null;
+  readonly context: NodeContext;
+  #session: Session | null = null;
   /** Known before `session`, which may send missed messages while it opens. */
   #user = '';
   /** The quotas that the connection uses; null for apps with the API key, and after the end. */
@@ -66,10 +66,15 @@ export abstract class ClientConnection
     const { user, grants, firstConnectedAt, info } = access;
     this.#user = user;
     const request = { user, address, grants, firstConnectedAt, info, ...place };
-    this.session = context.core.openSession(this, request, context.now());
+    this.#session = context.core.openSession(this, request, context.now());
     context.expiry.add(this, access);
     context.requestFlush();
-    return this.session;
+    return this.#session;
+  }
+
+  /** Null before the client is admitted, and after the end. */
+  get session(): Session | null {
+    return this.#session;
   }
 
   entry(entry: Entry, wasMissed: boolean): void {
@@ -213,7 +218,7 @@ export abstract class ClientConnection
     this.context.pinger.delete(this);
     const { session } = this;
     if (session === null) return;
-    this.session = null;
+    this.#session = null;
     try {
       session.onClosed(this.context.now());
     } catch (error) {

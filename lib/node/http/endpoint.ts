@@ -73,7 +73,7 @@ export class HttpEndpoint {
     });
   }
 
-  /** Accepts WebSockets at the door's path. */
+  /** Accepts WebSockets at the door's path. Call it before `prepare`. */
   open(door: WebSocketDoor): void {
     const server = createWebSocketServer({
       maxPayload: LIMITS.clientFrameBytesMax,
@@ -91,7 +91,8 @@ export class HttpEndpoint {
     scope: Scope = 'all',
     sockets: SocketGateway | null = null,
   ): Promise<void> {
-    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets, this.#ports.keeper) };
+    const doors = Array.from(this.#doors.values(), ({ door }) => door);
+    this.#parts = { context, links, sockets, router: new Router(context, scope, sockets, this.#ports.keeper, doors) };
     await this.#parts.router.files.check();
   }
 

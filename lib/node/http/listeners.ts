@@ -78,6 +78,10 @@ export class Listeners {
         warn: this.#warn,
       });
     }
+    if (this.#options.centrifugo) {
+      const { CENTRIFUGO_DOOR } = await import('../doors/centrifugo/door.js');
+      for (const { endpoint } of this.#all) endpoint.open(CENTRIFUGO_DOOR);
+    }
     await this.#public.endpoint.prepare(context, links, this.#admin === null ? 'all' : 'public', this.#sockets);
     await this.#admin?.endpoint.prepare(context, links, 'all');
   }

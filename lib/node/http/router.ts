@@ -18,6 +18,7 @@ import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
 import { PendingAnswers } from '../transports/backlog.js';
+import type { WebSocketDoor } from '../transports/websocket.js';
 import { sendBackup } from './backup.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
@@ -52,8 +53,6 @@ import { stateJson } from './state.js';
 import { longPoll, type Reader, subscribe } from './subscribe.js';
 import { parseSubscriptions } from './subscriptions.js';
 
-const SOCKET_PATHS: ReadonlySet<string> = new Set(['/v1/ws', PEER_PATH]);
-
 interface Call {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
@@ -79,13 +78,21 @@ export class Router {
   readonly #context: NodeContext;
   readonly #scope: Scope;
   readonly #keeper: SocketKeeper;
+  readonly #doors: readonly WebSocketDoor[];
   readonly #metrics: Metrics;
   /** By connection: the answers that the client has not read yet. */
   readonly #pending = new WeakMap<Socket, PendingAnswers>();
   /** By the path up to its first parameter, such as `/v1/history/`, then by method. */
   readonly #routes = new Map<string, Map<string, Route>>();
 
-  constructor(context: NodeContext, scope: Scope, sockets: SocketGateway | null, keeper: SocketKeeper) {
+  constructor(
+    context: NodeContext,
+    scope: Scope,
+    sockets: SocketGateway | null,
+    keeper: SocketKeeper,
+    doors: readonly WebSocketDoor[],
+  ) {
+    this.#doors = doors;
     this.#keeper = keeper;
     this.#context = context;
     this.#scope = scope;
@@ -185,9 +192,8 @@ export class Router {
     if (!isAdmitted) throw connectionLimitError();
     if (request.method === 'OPTIONS') return sendPreflight(request, response);
     const target = readTarget(request.url ?? '/');
-    if (SOCKET_PATHS.has(target.path)) throw new HalodError('bad-request', `${target.path} is for WebSockets`);
     const found = this.#findRoutes(target.path);
-    if (found === undefined) return this.#sendFile(request, response, target);
+    if (found === undefined) return this.#serveOther(request, response, target);
     const { methods, rest } = found;
     const route = methods.get(request.method === 'HEAD' ? 'GET' : (request.method ?? ''));
     if (route === undefined) {
@@ -214,7 +220,14 @@ export class Router {
     return methods === undefined ? undefined : { methods, rest: path.slice(slash + 1) };
   }
 
-  async #sendFile(request: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
+  /** A path that is not one of halod's calls may belong to a door, or be that of a file. */
+  async #serveOther(request: IncomingMessage, response: ServerResponse, target: Target): Promise<void> {
+    if (target.path === PEER_PATH || this.#doors.some(({ path }) => path === target.path))
+      throw new HalodError('bad-request', `${target.path} is for WebSockets`);
+    for (const door of this.#doors) {
+      const served = door.serve?.(response, target, this.#context, this.#keeper);
+      if (served !== undefined) return served;
+    }
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     if (isRead && (await this.files.send(target, response))) return;
     throw new HalodError('not-found', `there is nothing at ${target.path.slice(0, 200)}`);

@@ -84,7 +84,7 @@ function makeFrame(entry: Entry, fields: string, framing: Framing): ClientFrame 
     case 'ws-json':
       return webSocketTextFrame(messageJson(fields));
     case 'ws-msgpack':
-      return webSocketFrame(BINARY_FRAME, entryMsgpack(entry));
+      return webSocketBinaryFrame(entryMsgpack(entry));
     case 'sse':
       return streamFrame(sseBlock('', positionOf(entry), `{${fields}`));
     case 'ndjson':
@@ -121,7 +121,7 @@ export function serverFrame(message: ServerMessage, framing: 'ws-json' | 'ws-msg
 function encodeMessage(message: ServerMessage, framing: 'ws-json' | 'ws-msgpack'): ClientFrame {
   return framing === 'ws-json'
     ? webSocketTextFrame(jsonOfMessage(message))
-    : webSocketFrame(BINARY_FRAME, serverMsgpack(message));
+    : webSocketBinaryFrame(serverMsgpack(message));
 }
 
 /** If `event` or `id` is '', the block has no such line. */
@@ -138,7 +138,7 @@ export function bufferOf(frame: ClientFrame): Buffer {
   return typeof frame === 'string' ? Buffer.from(frame, 'latin1') : frame;
 }
 
-function webSocketTextFrame(text: string): ClientFrame {
+export function webSocketTextFrame(text: string): ClientFrame {
   const length = Buffer.byteLength(text);
   if (length === text.length && length <= TEXT_BYTES_MAX) {
     if (length < 126) return String.fromCharCode(TEXT_FRAME, length) + text;
@@ -147,6 +147,10 @@ function webSocketTextFrame(text: string): ClientFrame {
   const frame = Buffer.allocUnsafe(headBytes(length) + length);
   frame.write(text, writeHead(frame, TEXT_FRAME, length));
   return frame;
+}
+
+export function webSocketBinaryFrame(payload: Uint8Array): Buffer {
+  return webSocketFrame(BINARY_FRAME, payload);
 }
 
 function webSocketFrame(firstByte: number, payload: Uint8Array): Buffer {
@@ -219,8 +223,8 @@ const CLOSE_CODES: Partial<Record<ErrorCode, number>> = {
   internal: CLOSE.internal,
 };
 
-export function closeCodeOf({ code }: HalodError): number {
-  return CLOSE_CODES[code] ?? CLOSE.badFrame;
+export function closeCodeOf({ code, retry }: HalodError): number {
+  return CLOSE_CODES[code] ?? (retry ? CLOSE.draining : CLOSE.badFrame);
 }
 
 /** Bytes that a close frame can hold besides its code. */

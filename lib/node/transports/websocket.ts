@@ -3,7 +3,7 @@
  * and should take little memory. Encoded frames are written directly to the socket, not through ws, which saves two fifths of the
  * cost of a send. If the internals of ws are not as expected, frames are sent through ws instead.
  */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { CLOSE } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -24,6 +24,13 @@ export interface WebSocketDoor {
   readonly subprotocols: readonly string[];
   /** Reads an upgrade request. Returns what to call once the handshake is done. @throws HalodError to refuse it */
   admit(request: IncomingMessage, target: Target, context: NodeContext): (opened: OpenedSocket) => ClientConnection;
+  /** Handles the HTTP calls that belong to the protocol. Returns undefined for another path. @throws HalodError */
+  serve?(
+    response: ServerResponse,
+    target: Target,
+    context: NodeContext,
+    keeper: SocketKeeper,
+  ): Promise<void> | undefined;
 }
 
 export interface OpenedSocket {

@@ -56,7 +56,6 @@ export const DISCONNECT = {
   shutdown: { code: 3001, reason: 'shutdown' },
   serverError: { code: 3004, reason: 'internal server error' },
   expired: { code: 3005, reason: 'connection expired' },
-  subscriptionExpired: { code: 3006, reason: 'subscription expired' },
   slow: { code: 3008, reason: 'slow' },
   insufficientState: { code: 3010, reason: 'insufficient state' },
   tooManyRequests: { code: 3013, reason: 'too many requests' },
@@ -64,6 +63,7 @@ export const DISCONNECT = {
   badRequest: { code: 3501, reason: 'bad request' },
   stale: { code: 3502, reason: 'stale' },
   forced: { code: 3503, reason: 'force disconnect' },
+  notAvailable: { code: 3508, reason: 'not available' },
 } as const satisfies Record<string, EndReason>;
 
 const DISCONNECT_OF: Readonly<Record<number, EndReason>> = {

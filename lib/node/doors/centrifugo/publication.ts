@@ -34,6 +34,11 @@ export function infoOf(user: string, info?: unknown): ClientInfo {
   return { user, client: user, conn_info: info === undefined ? undefined : JSON.stringify(info) };
 }
 
+/** Anonymous readers are only counted, so the `n`th of them is not a certain one. */
+export function anonymousInfoOf(n: number): ClientInfo {
+  return { user: '', client: `anonymous:${n}` };
+}
+
 /** Like JSON.stringify, but the fields `data` and `conn_info` are JSON text already. Bytes become a string in base64. */
 export function toJson(value: unknown): string {
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);

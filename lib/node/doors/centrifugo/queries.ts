@@ -9,13 +9,20 @@ import type { Presence } from '../../../wire/queries.js';
 import { readHistory } from '../../core-queries.js';
 import type { NodeContext } from '../../node-context.js';
 import { epochOf, offsetOf, parseEpoch, positionAt, type StreamPosition } from './offsets.js';
-import { type ClientInfo, infoOf, isPublication, type Publication, publicationOf } from './publication.js';
+import {
+  anonymousInfoOf,
+  type ClientInfo,
+  infoOf,
+  isPublication,
+  type Publication,
+  publicationOf,
+} from './publication.js';
 
 export interface PageRequest {
   /** 0 asks only for the offset and the epoch, and a negative number for as many messages as one answer may have. */
   readonly limit?: number | undefined;
   /** The page begins next to this message. */
-  readonly since?: Partial<StreamPosition> | undefined;
+  readonly since?: { readonly offset?: number | undefined; readonly epoch?: string | undefined } | undefined;
   /** Newest first. */
   readonly reverse?: boolean | undefined;
 }
@@ -85,9 +92,13 @@ function unrecoverable(): HalodError {
   return new HalodError('gap', 'the messages after this offset are no longer there');
 }
 
-/** Each user counts as one client. Anonymous readers are not listed. */
-export function presenceOf({ members }: Presence): Record<string, ClientInfo> {
-  return Object.fromEntries(members.map(({ user, info }) => [user, infoOf(user, info)]));
+/** Each user counts as one client. */
+export function presenceOf({ members, anonymous }: Presence): Record<string, ClientInfo> {
+  const unnamed = Array.from({ length: Math.min(anonymous, LIMITS.presenceListedMax) }, (_, i) =>
+    anonymousInfoOf(i + 1),
+  );
+  const all = [...unnamed, ...members.map(({ user, info }) => infoOf(user, info))];
+  return Object.fromEntries(all.map((info) => [info.client, info]));
 }
 
 /** In Centrifugo all anonymous readers together count as one user. */

@@ -1,0 +1,66 @@
+/** The door for Centrifugo's clients and its server API. A node loads this folder only with `--centrifugo`. */
+
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { plainError } from '../../../wire/error-meanings.js';
+import { HalodError } from '../../../wire/errors.js';
+import { admitRequest } from '../../gate/requests.js';
+import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js';
+import { sendJson } from '../../http/respond.js';
+import { keepWhileAnswering } from '../../http/sockets.js';
+import type { WebSocketDoor } from '../../transports/websocket.js';
+import { callApi } from './api/api.js';
+import { JSON_CODEC, PROTOBUF_CODEC } from './codecs.js';
+import { CentrifugoConnection } from './connection.js';
+
+const PROTOBUF = 'centrifuge-protobuf';
+/** Older libraries post to `/api` itself, and name the method in the body. */
+const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
+
+/** As in Centrifugo, calls that a backend sends on one connection without waiting take effect in their order. */
+const lastCalls = new WeakMap<Socket, Promise<void>>();
+
+export const CENTRIFUGO_DOOR: WebSocketDoor = {
+  path: '/connection/websocket',
+  subprotocols: [PROTOBUF, 'centrifuge-json'],
+
+  admit(request, { query }, { core, gate }) {
+    // these clients follow no redirect, so they have to try their address again
+    if (core.state === 'draining') throw plainError('draining');
+    if (core.balance.isFull) throw core.balance.refusal();
+    const arrival = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
+    const asksForProtobuf = (query.get('format') ?? query.get('cf_protocol')) === 'protobuf';
+    return (opened) => {
+      const codec = asksForProtobuf || opened.ws.protocol === PROTOBUF ? PROTOBUF_CODEC : JSON_CODEC;
+      return new CentrifugoConnection(opened, codec, arrival);
+    };
+  },
+
+  serve(response, target, context, keeper) {
+    const method = API_PATH.exec(target.path);
+    if (method === null) return undefined;
+    const { req: request } = response;
+    if (request.method !== 'POST') {
+      response.setHeader('allow', 'POST');
+      throw new HalodError('method-not-allowed', `${target.path} takes POST`);
+    }
+    const bearer = apiKeyOf(request, target.query);
+    if (context.authenticator.isApiKey(bearer)) keepWhileAnswering(keeper, response);
+    const answer = async (): Promise<void> => {
+      const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
+      const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
+      context.authenticator.requireApp(access);
+      sendJson(response, 200, await callApi(method[1] ?? '', await readBody(request), access, context));
+    };
+    const answered = lastCalls.get(request.socket)?.then(answer, answer) ?? answer();
+    lastCalls.set(request.socket, answered);
+    return answered;
+  },
+};
+
+function apiKeyOf({ headers }: IncomingMessage, query: URLSearchParams): string {
+  const authorization = headers.authorization ?? '';
+  const scheme = /^(?:apikey|bearer) /i.exec(authorization)?.[0];
+  const given = headers['x-api-key'] ?? (scheme && authorization.slice(scheme.length)) ?? query.get('api_key') ?? '';
+  return String(given).trim();
+}

@@ -1,0 +1,71 @@
+/** Starts the subscription of a Centrifugo client in its session, from where the client was. */
+import type { After } from '../../../wire/client.js';
+import { HalodError } from '../../../wire/errors.js';
+import { checkChannel } from '../../../wire/names.js';
+import { formatPosition } from '../../../wire/position.js';
+import type { NodeContext } from '../../node-context.js';
+import { parseEpoch, positionAt } from './offsets.js';
+import { keepsHistory, readTop } from './queries.js';
+import type { CommandOf, SubscribeResult } from './schema.js';
+import type { ChannelSubscription } from './subscription.js';
+
+type Request = CommandOf<'subscribe'>;
+
+/** In the `flag` of a request: the client wants an error in place of `recovered: false`. */
+const REJECT_UNRECOVERED = 2;
+
+/** Returns the result for the reply, which must be sent at once. @throws HalodError if the subscription has ended meanwhile */
+export type TakeResult = () => SubscribeResult;
+
+/**
+ * Where the client wants to start; null if its offset and epoch stand for no position in this channel. Returns a promise only if
+ * the channel's owner must be asked, because the client's last message is in a log that its epoch does not name.
+ * @throws HalodError
+ */
+export function startOf(context: NodeContext, channel: string, request: Request): After | null | Promise<After | null> {
+  checkChannel(channel);
+  if (!request.recover || !keepsHistory(context, channel)) return 'now';
+  const { offset = 0 } = request;
+  const epoch = parseEpoch(request.epoch ?? '');
+  if (epoch === null) return null;
+  const position = positionAt(offset, epoch);
+  if (position !== null) return formatPosition(position);
+  return readTop(context, channel).then((top) => {
+    const found = positionAt(offset, epoch, top.keys());
+    return found && formatPosition(found);
+  });
+}
+
+/**
+ * As in Centrifugo, a client that cannot recover all that it has missed gets none of it, and starts with new messages.
+ * `subscribe` asks the session.
+ * @throws HalodError
+ */
+export async function start(
+  subscription: ChannelSubscription,
+  after: After | null,
+  request: Request,
+  subscribe: (after: After) => void,
+): Promise<TakeResult> {
+  const startAt = async (at: After): Promise<boolean> => {
+    const started = subscription.expectStart();
+    subscribe(at);
+    const answer = await started;
+    if ('error' in answer) throw new HalodError(answer.error.code, answer.error.message);
+    return answer.recovered;
+  };
+  const isRecovering = after !== 'now';
+  const isRecovered = (await startAt(after ?? 'now')) && after !== null;
+  if (isRecovering && !isRecovered) {
+    if ((request.flag ?? 0) & REJECT_UNRECOVERED) throw new HalodError('gap');
+    if (after !== null) await startAt('now');
+  }
+  await subscription.joinsAndLeaves?.hasList;
+  return () => {
+    subscription.checkNotEnded();
+    if (!isRecovering) return subscription.result();
+    return isRecovered
+      ? subscription.recoveredResult(request.offset ?? 0)
+      : { ...subscription.result(), was_recovering: true };
+  };
+}
