@@ -453,8 +453,6 @@ export class Core {
 
   #adoptTable(now: number): void {
     const previousIteration = this.placement.table.iteration;
-    this.#parts.feeds.beforeTable();
-    this.#parts.presence.beforeTable();
     this.placement.adopt();
     const { table } = this.placement;
     // a member that only others have met may not exist

@@ -164,7 +164,7 @@ export class Parts implements Basics {
       deliver: (channel, entries) => this.feeds.onEntries(channel, entries),
       gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
       positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
-      received: (channel, now) => this.feeds.onReceived(channel, now),
+      received: (channel) => this.feeds.onReceived(channel),
       onServed: core.onServed,
       onReadable: core.onReadable,
       log: (topic, text) => ports.log(topic, text),

@@ -56,7 +56,7 @@ export class PeerInbox {
       case 'feed-gap':
       case 'feed-position':
       case 'feed-end':
-        return this.#parts.feeds.onMessage(from, m, now);
+        return this.#parts.feeds.onMessage(from, m);
       case 'read':
         // entries that were streamed to the peer before must reach it before the answer
         this.#parts.peerReaders.flushChannel(from, m.channel);

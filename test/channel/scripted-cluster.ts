@@ -140,12 +140,12 @@ export class ScriptedCluster {
       const named = position!.replace(/[A-Z](?=\.)/g, (name) => this.#idOf(name));
       const after = position === 'start' ? 'start' : parsePosition(position === 'on' ? this.position : named);
       const result = this.#nodes.get(node!)!.reads.read(CHANNEL, { after, limit: 100 }, this.#now);
-      if (result === null) return this.#say(`${node} cannot say`);
-      const { gap, entries, isSearching } = result;
+      if (result.notYet === 'unreadable') return this.#say(`${node} cannot say`);
+      const { gap, entries, notYet } = result;
       this.position = formatPosition(result.position);
       if (gap !== null) this.#say(`a gap (${gap.reason}) up to ${this.#textOf(gap.position)}`);
       this.#say(
-        `${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}${isSearching ? ', and more may come' : ''}`,
+        `${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}${notYet === 'searching' ? ', and more may come' : ''}`,
       );
     },
   };

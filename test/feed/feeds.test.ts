@@ -6,7 +6,7 @@ import type { FeedParts } from '../../lib/core/feed/parts.js';
 import { LEASE, PeerReaders } from '../../lib/core/feed/peer-readers.js';
 import { FeedReader } from '../../lib/core/feed/reader.js';
 import { FEED_TIMES } from '../../lib/core/feed/times.js';
-import type { ReadResult } from '../../lib/core/history/local-reads.js';
+import type { ReadResult } from '../../lib/core/history/read-result.js';
 import { RemoteReads } from '../../lib/core/history/remote-reads.js';
 import { Slices } from '../../lib/core/slices.js';
 import type { Entry, Gap } from '../../lib/core/types.js';
@@ -30,6 +30,10 @@ const typing = newEntry({ ...MESSAGE, explicitId: 'typing', kind: 'ephemeral' })
 
 class TestReader extends FeedReader {
   readonly got: string[] = [];
+
+  constructor(channel: string, after: 'now' | Position) {
+    super(channel, after, 0);
+  }
 
   onStart(position: string, recovered: boolean, hasEnded: boolean): void {
     this.got.push(`started ${position} ${recovered ? 'recovered' : 'not recovered'}${hasEnded ? ', at the end' : ''}`);
@@ -113,14 +117,15 @@ class FeedHarness {
   #read(after: Position | 'start'): ReadResult {
     const from = after === 'start' ? EMPTY_POSITION : after;
     const entries = this.stored.filter((e) => e.s > (from.get(e.logId) ?? 0) && !this.duplicates.has(e));
-    return { gap: this.gap, entries, position: this.#head(), complete: true, isSearching: false };
+    return { gap: this.gap, entries, position: this.#head(), complete: true, notYet: null };
   }
 }
 
 /** The owner answers the last `interest` with a stream that begins after `position`. */
 function startStream(harness: FeedHarness, position: string, now: number): void {
+  harness.slices.setTime(now);
   const { streamId } = harness.lastSent('interest');
-  harness.feeds.onMessage(OWNER, { type: 'feed-start', channel: 'c', streamId, position, recovered: true }, now);
+  harness.feeds.onMessage(OWNER, { type: 'feed-start', channel: 'c', streamId, position, recovered: true });
 }
 
 /** Runs slices until no work is left. Returns what `take` has returned before the first, and after each. */
@@ -137,7 +142,7 @@ test('a reader that starts now gets the messages committed afterwards', (t) => {
   const harness = new FeedHarness();
   harness.stored.push(entry(A, 1));
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.commit(entry(A, 2));
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.1 recovered', 'A2 at 1~AAAAAAAA.2']);
 });
@@ -146,7 +151,7 @@ test('a reader that resumes gets the messages that it missed, then the new ones,
   const harness = new FeedHarness();
   harness.stored.push(entry(A, 1), entry(A, 2));
   const reader = new TestReader('c', parsePosition('1~AAAAAAAA.1'));
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.commit(entry(A, 3));
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.1 recovered', 'A2 at 1~AAAAAAAA.2', 'A3 at 1~AAAAAAAA.3']);
 });
@@ -156,7 +161,7 @@ test('a reader gets a gap notice before the first message after the gap', (t) =>
   harness.stored.push(entry(A, 5));
   harness.gap = { reason: 'size', position: new Map([[A, 4]]) };
   const reader = new TestReader('c', parsePosition('1~AAAAAAAA.1'));
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.1 not recovered', 'gap size to 1~AAAAAAAA.4', 'A5 at 1~AAAAAAAA.5']);
 });
 
@@ -164,22 +169,22 @@ test('a reader that is ahead of this node in a log skips entries it already has,
   const harness = new FeedHarness();
   harness.stored.push(entry(B, 1));
   const reader = new TestReader('c', parsePosition('1~AAAAAAAA.2~BBBBBBBB.1'));
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.commit(entry(B, 2));
   harness.commit(entry(A, 1, '~BBBBBBBB.2'), entry(A, 2, '~BBBBBBBB.2'), entry(A, 3, '~BBBBBBBB.2'));
   t.deepEqual(reader.got.slice(1), ['B2 at 1~BBBBBBBB.2~AAAAAAAA.2', 'A3 at 1~AAAAAAAA.3~BBBBBBBB.2']);
-  t.is(reader.ahead, null);
+  t.false(reader.isAhead);
 });
 
 test('a node that does not own the channel requests its stream from the owner, and passes it on', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   const { streamId, after } = harness.lastSent('interest');
   t.is(after, 'now');
   startStream(harness, '1~AAAAAAAA.7', 0);
-  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] }, 0);
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] });
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered', 'A8 at 1~AAAAAAAA.8']);
 });
 
@@ -187,10 +192,10 @@ test('of many readers that wait for the stream, none starts after a message that
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const readers = Array.from({ length: 500 }, () => new TestReader('c', 'now'));
-  for (const reader of readers) harness.feeds.attach(reader, 0);
+  for (const reader of readers) harness.feeds.attach(reader);
   const { streamId } = harness.lastSent('interest');
   startStream(harness, '1~AAAAAAAA.7', 3);
-  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] }, 3);
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] });
   const readsFrom = (after: string) =>
     harness.sent.splice(0).filter(({ message: m }) => m.type === 'read' && m.after === after);
   const asked = takePerTurn(harness, () => readsFrom('1~AAAAAAAA.7').length);
@@ -204,31 +209,35 @@ test('a feed that misses an entry requests the stream again from its position', 
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   const first = harness.lastSent('interest');
   startStream(harness, '1~AAAAAAAA.7', 0);
   // `at` 1: the owner sent one entry before this one, but it did not arrive
-  harness.feeds.onMessage(
-    OWNER,
-    { type: 'feed-entries', channel: 'c', streamId: first.streamId, at: 1, entries: [entry(A, 9)] },
-    0,
-  );
+  harness.feeds.onMessage(OWNER, {
+    type: 'feed-entries',
+    channel: 'c',
+    streamId: first.streamId,
+    at: 1,
+    entries: [entry(A, 9)],
+  });
   harness.tick(1_000);
   const second = harness.lastSent('interest');
   t.not(second.streamId, first.streamId);
   t.is(second.after, '1~AAAAAAAA.7');
-  harness.feeds.onMessage(
-    OWNER,
-    { type: 'feed-entries', channel: 'c', streamId: first.streamId, at: 0, entries: [entry(A, 8)] },
-    0,
-  );
+  harness.feeds.onMessage(OWNER, {
+    type: 'feed-entries',
+    channel: 'c',
+    streamId: first.streamId,
+    at: 0,
+    entries: [entry(A, 8)],
+  });
   t.is(reader.got.length, 1, 'an entry of the earlier stream is ignored');
 });
 
 test('when the owner changes, live readers continue from their position', (t) => {
   const harness = new FeedHarness();
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.commit(entry(A, 1));
   harness.owner = OWNER;
   harness.feeds.onTable();
@@ -243,7 +252,7 @@ test('when the owner changes, live readers continue from their position', (t) =>
 
 test('many feeds look for their new owner in slices', (t) => {
   const harness = new FeedHarness();
-  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'));
   harness.owner = OWNER;
   harness.feeds.onTable();
   harness.feeds.tick(0);
@@ -259,9 +268,9 @@ test('the leases of many streams are renewed in slices', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;
   for (let i = 0; i < 10_000; i++) {
-    harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+    harness.feeds.attach(new TestReader(`c${i}`, 'now'));
     const { channel, streamId } = harness.lastSent('interest');
-    harness.feeds.onMessage(OWNER, { type: 'feed-start', channel, streamId, position: '1~', recovered: true }, 0);
+    harness.feeds.onMessage(OWNER, { type: 'feed-start', channel, streamId, position: '1~', recovered: true });
   }
   const renewed = () =>
     harness.sent.splice(0).flatMap(({ message: m }) => (m.type === 'interest-renew' ? m.items : []));
@@ -278,7 +287,7 @@ test('the leases of many streams are renewed in slices', (t) => {
 test('a reader misses nothing if its channel moves away and back before its feed was opened again', (t) => {
   const harness = new FeedHarness();
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.owner = OWNER;
   harness.feeds.onTable();
   harness.stored.push(entry(B, 1));
@@ -332,10 +341,10 @@ test('readers get no gap if the owner skips an entry, for example a duplicate of
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   const { streamId } = harness.lastSent('interest');
   startStream(harness, '1~AAAAAAAA.7', 0);
-  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 9)] }, 0);
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 9)] });
   t.is(reader.got.at(-1), 'A9 at 1~AAAAAAAA.9');
 });
 
@@ -353,18 +362,19 @@ function feedWithTwoReaders(): {
   harness.owner = OWNER;
   const first = new TestReader('c', parsePosition('1~AAAAAAAA.3'));
   const second = new TestReader('c', parsePosition('1~AAAAAAAA.1'));
-  harness.feeds.attach(first, 0);
+  harness.feeds.attach(first);
   startStream(harness, '1~', 0);
   answerRead(harness, '1~AAAAAAAA.3', [], 0);
-  harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId: 1, position: '1~AAAAAAAA.3' }, 0);
+  harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId: 1, position: '1~AAAAAAAA.3' });
   harness.feeds.onPeerReset(OWNER);
   harness.feeds.tick(0);
   startStream(harness, '1~AAAAAAAA.3', 0);
-  harness.feeds.attach(second, 0);
+  harness.feeds.attach(second);
   return { harness, first, second, answerNoMore: (now) => answerRead(harness, '1~AAAAAAAA.1', [], now) };
 }
 
 function answerRead(harness: FeedHarness, position: string, entries: Entry[], now: number): void {
+  harness.slices.setTime(now);
   const { req } = harness.lastSent('read');
   const answer = { owner: true, gap: null, entries, position, complete: true, isSearching: false };
   harness.reads.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer }, now);
@@ -396,7 +406,7 @@ test('a reader does not wait forever for entries the new owner lacks: the stream
   t.is(after, '1~AAAAAAAA.1');
   startStream(harness, after, 2_010);
   const entries = [entry(A, 2), entry(A, 3), entry(A, 4)];
-  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries }, 2_020);
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries });
   t.deepEqual(
     second.got.slice(1),
     ['A2 at 1~AAAAAAAA.2', 'A3 at 1~AAAAAAAA.3', 'A4 at 1~AAAAAAAA.4'],
@@ -411,11 +421,11 @@ test('a reader does not wait forever for entries the new owner lacks: the stream
 
 test('the position of a feed does not grow with each new log', (t) => {
   const harness = new FeedHarness();
-  harness.feeds.attach(new TestReader('c', 'now'), 0);
+  harness.feeds.attach(new TestReader('c', 'now'));
   const logs = Array.from({ length: 2 * LIMITS.positionLogsMax }, (_, i) => newLogName(i * 600_000, '-----'));
   for (const log of logs) harness.commit(entry(log, 1));
   const late = new TestReader('c', 'now');
-  harness.feeds.attach(late, 0);
+  harness.feeds.attach(late);
   const cursor = parsePosition(late.got[0]!.split(' ')[1]!);
   t.true(cursor.size <= LIMITS.positionLogsMax);
   // logs that the position no longer names count as read
@@ -446,7 +456,7 @@ test('many entries at once go to a peer in messages that fit a frame', (t) => {
 test('an ephemeral message reaches live readers in order, and does not change their position', (t) => {
   const harness = new FeedHarness();
   const live = new TestReader('c', 'now');
-  harness.feeds.attach(live, 0);
+  harness.feeds.attach(live);
   harness.feeds.onEphemeral(typing);
   harness.commit(entry(A, 1), entry(B, 1, '~AAAAAAAA.1'));
   harness.feeds.onEphemeral(typing);
@@ -462,7 +472,7 @@ test('an ephemeral message reaches live readers in order, and does not change th
 test('a reader that is ahead of the others keeps its position when it gets an ephemeral message', (t) => {
   const harness = new FeedHarness();
   const ahead = new TestReader('c', parsePosition('1~AAAAAAAA.7'));
-  harness.feeds.attach(ahead, 0);
+  harness.feeds.attach(ahead);
   harness.feeds.onEphemeral(typing);
   t.is(ahead.got.at(-1), 'typing at 1~AAAAAAAA.7');
 });
@@ -472,7 +482,7 @@ test('a reader learns that a channel has ended once it has all messages, and oth
   harness.stored.push(entry(A, 1), { ...entry(A, 2), kind: 'end' });
   const startedFrom = (after: 'now' | Position) => {
     const reader = new TestReader('c', after);
-    harness.feeds.attach(reader, 0);
+    harness.feeds.attach(reader);
     return reader.got;
   };
   t.deepEqual(startedFrom('now'), ['started 1~AAAAAAAA.2 recovered, at the end']);
@@ -482,11 +492,11 @@ test('a reader learns that a channel has ended once it has all messages, and oth
 
 test('a channel stays ended if one of its messages is deleted, unless it is the `end` message', (t) => {
   const harness = new FeedHarness();
-  harness.feeds.attach(new TestReader('c', 'now'), 0);
+  harness.feeds.attach(new TestReader('c', 'now'));
   harness.commit(entry(A, 1), { ...entry(A, 2), kind: 'end' }, { ...entry(A, 3), kind: 'deletion', data: '"A1"' });
   const started = (): string => {
     const reader = new TestReader('c', 'now');
-    harness.feeds.attach(reader, 0);
+    harness.feeds.attach(reader);
     return reader.got[0]!;
   };
   t.regex(started(), /at the end$/);
@@ -498,10 +508,10 @@ test('a feed learns from the owner that its channel has ended', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   const { streamId } = harness.lastSent('interest');
   const start = { type: 'feed-start', channel: 'c', streamId, position: '1~AAAAAAAA.7', recovered: true } as const;
-  harness.feeds.onMessage(OWNER, { ...start, hasEnded: true }, 0);
+  harness.feeds.onMessage(OWNER, { ...start, hasEnded: true });
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered, at the end']);
 });
 
@@ -511,10 +521,11 @@ function loseManyChannels() {
   for (let i = 0; i < 5_000; i++)
     harness.peers.onInterest(PEER, { type: 'interest', channel: `c${i}`, streamId: i, after: 'now' }, 0);
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   harness.sent.length = 0;
   harness.owner = OWNER;
   harness.feeds.onTable();
+  harness.tick(0);
   return { harness, reader };
 }
 
@@ -527,10 +538,7 @@ test('the streams of many lost channels are ended in slices, each once', (t) => 
 });
 
 test('a feed that gets a new reader or a message does not wait for its turn to find the new owner', (t) => {
-  const uses = [
-    (feeds: Feeds) => feeds.attach(new TestReader('c', 'now'), 0),
-    (feeds: Feeds) => feeds.onReceived('c', 0),
-  ];
+  const uses = [(feeds: Feeds) => feeds.attach(new TestReader('c', 'now')), (feeds: Feeds) => feeds.onReceived('c')];
   for (const use of uses) {
     const { harness } = loseManyChannels();
     use(harness.feeds);
@@ -541,11 +549,11 @@ test('a feed that gets a new reader or a message does not wait for its turn to f
 test('a reader misses nothing if its channel comes back before its feed has had its turn', (t) => {
   const { harness, reader } = loseManyChannels();
   harness.stored.push(entry(B, 1));
-  harness.feeds.beforeTable();
   harness.owner = ME;
   harness.feeds.onTable();
   harness.commit(entry(B, 2));
   harness.feeds.tick(0);
+  takePerTurn(harness, () => 0);
   t.deepEqual(reader.got.slice(1), ['B1 at 1~BBBBBBBB.1', 'B2 at 1~BBBBBBBB.2']);
 });
 
@@ -553,9 +561,9 @@ test('a reader misses nothing if its channel comes back before its feed has had 
 function readManyChannels(): { harness: FeedHarness; reader: TestReader; streamId: number } {
   const harness = new FeedHarness();
   harness.owner = OWNER;
-  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'), 0);
+  for (let i = 0; i < 5_000; i++) harness.feeds.attach(new TestReader(`c${i}`, 'now'));
   const reader = new TestReader('c', 'now');
-  harness.feeds.attach(reader, 0);
+  harness.feeds.attach(reader);
   startStream(harness, '1~AAAAAAAA.7', 0);
   return { harness, reader, streamId: harness.lastSent('interest').streamId };
 }
@@ -564,9 +572,10 @@ test('the streams of a broken link are found in slices, and each is requested ag
   const { harness } = readManyChannels();
   harness.sent.length = 0;
   harness.feeds.onPeerReset(OWNER);
-  t.true(harness.slices.hasWork);
   // a link that opens counts as a reset too
   harness.feeds.onPeerReset(OWNER);
+  harness.tick(0);
+  t.true(harness.slices.hasWork && harness.sent.length < 250);
   for (let turn = 0; turn < 100; turn++) {
     harness.feeds.tick(0);
     harness.slices.run(0);
@@ -578,8 +587,8 @@ test('the streams of a broken link are found in slices, and each is requested ag
 test('a feed whose link has broken takes nothing more from its stream, even before it has had its turn', (t) => {
   const { harness, reader, streamId } = readManyChannels();
   harness.feeds.onPeerReset(OWNER);
-  harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId, position: '1~AAAAAAAA.9' }, 0);
-  harness.feeds.onReceived('c', 0);
+  harness.feeds.onMessage(OWNER, { type: 'feed-position', channel: 'c', streamId, position: '1~AAAAAAAA.9' });
+  harness.feeds.onReceived('c');
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered']);
   t.like(harness.lastSent('interest'), { channel: 'c', after: '1~AAAAAAAA.7', streamId: streamId + 1 });
 });
@@ -601,4 +610,56 @@ test('the streams to a peer whose link has broken end in slices, and send nothin
   );
   t.is(harness.sent.filter(({ message }) => message.type === 'feed-entries').length, 1);
   t.deepEqual([harness.feeds.size, harness.peers.peersOf('c')], [1, [PEER]]);
+});
+
+for (const [when, reason, time, isFree] of [
+  ['after a gap that may hide a clearing', 'reset', 0, true],
+  ['after a gap for size', 'size', 0, false],
+  ['in a message that is a minute newer', 'size', 60_000, false],
+  ['in a message that is two minutes newer, however late the first came', 'size', 120_000, true],
+] as const) {
+  test(`an id that a former owner has sent is ${isFree ? 'free' : 'a duplicate'} ${when}`, (t) => {
+    const harness = new FeedHarness();
+    const reader = new TestReader('c', 'now');
+    harness.owner = PEER;
+    harness.feeds.attach(reader);
+    const stream = () => ({ channel: 'c', streamId: harness.lastSent('interest').streamId });
+    harness.feeds.onMessage(PEER, { type: 'feed-start', ...stream(), position: '1~', recovered: true });
+    harness.feeds.onMessage(PEER, { type: 'feed-entries', ...stream(), at: 0, entries: [entry(A, 1)] });
+    harness.owner = OWNER;
+    harness.feeds.onTable();
+    harness.tick(0);
+    startStream(harness, '1~AAAAAAAA.1', 0);
+    harness.feeds.onMessage(OWNER, { type: 'feed-gap', ...stream(), reason, position: '1~BBBBBBBB.2' });
+    const again = { ...entry(A, 1), logId: B, s: 3, time };
+    harness.feeds.onMessage(OWNER, { type: 'feed-entries', ...stream(), at: 0, entries: [again] });
+    t.is(reader.got.at(-1), `${isFree ? 'A1 at' : 'moved'} 1~BBBBBBBB.3`);
+  });
+}
+
+test('a feed takes nothing more from a former owner, even before it has had its turn', (t) => {
+  const { harness, reader, streamId } = readManyChannels();
+  harness.owner = PEER;
+  harness.feeds.onTable();
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries: [entry(A, 8)] });
+  harness.feeds.onReceived('c');
+  t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered']);
+  t.like(harness.sent.slice(-2), [
+    { to: OWNER, message: { type: 'interest-drop', streamId } },
+    { to: PEER, message: { type: 'interest', after: '1~AAAAAAAA.7' } },
+  ]);
+});
+
+test('a peer misses nothing if its channel comes back before its stream was ended', (t) => {
+  const { harness } = loseManyChannels();
+  harness.owner = ME;
+  harness.feeds.onTable();
+  harness.stored.push(entry(B, 1));
+  harness.tick(0);
+  takePerTurn(harness, () => 0);
+  harness.peers.flush();
+  const [first, last] = ['c0', 'c4999'].map((name) =>
+    harness.sent.flatMap(({ message: m }) => ('channel' in m && m.channel === name ? [m.type] : [])),
+  );
+  t.deepEqual([first, last], [['feed-end'], ['feed-entries']]);
 });

@@ -19,6 +19,7 @@ function createRoom() {
   const toWatcher = (_: NodeId, m: PresenceMessage) => void ('count' in m && counts.push([m.count, m.anonymous]));
   const roster = new Roster(
     'room',
+    { owner: NODE, state: 'current' },
     {
       slices,
       newVersion: () => `v${nextVersion()}`,
@@ -56,7 +57,7 @@ function createRoom() {
       slices.run(clock.now);
     }
   };
-  roster.asked.add(NODE);
+  roster.awaitReport(NODE);
   roster.onWatch('watcher' as NodeId, '', 0);
   return { roster, readers, counts, clock, begin, finish };
 }

@@ -30,3 +30,29 @@ test('a stream that comes after a long pause still keeps a new roster from settl
   Array.from(rosters.sendDue(settledAt));
   t.is(rosters.presenceOf('room', 'alice', settledAt), 'missing');
 });
+
+test('a slot that is lost and comes back has new rosters at once, however many it had', (t) => {
+  const self = 'me' as NodeId;
+  let serves = true;
+  const parts = {
+    self,
+    ports: { random: new SeededRandom(1) },
+    slices: new Slices(() => undefined),
+    send: () => {},
+    peerReaders: { peersOf: () => [] },
+    backlog: { handledUpTo: (now: number) => now },
+    placement: { slotOf: () => 0 },
+    channels: { serves: () => serves },
+  };
+  const rosters = new Rosters(parts as unknown as PresenceParts);
+  const users = [{ user: 'alice', info: '', state: '', stateAt: 0 }];
+  for (let i = 0; i < 5_000; i++) {
+    rosters.presenceOf(`room${i}`, 'alice', 0);
+    rosters.onReport(self, { type: 'readers', channel: `room${i}`, version: 1, users, anonymous: 0 }, 0);
+  }
+  t.is(rosters.presenceOf('room4999', 'alice', 0), 'present');
+  for (serves of [false, true]) rosters.onTable(0);
+  t.is(rosters.presenceOf('room4999', 'alice', 0), 'unknown');
+  Array.from(rosters.renew(0));
+  t.is(rosters.size, 1);
+});

@@ -1,16 +1,8 @@
 /** Brings readers from their own position to that of their feed, by reads from this node or from the owner. Then they go live. */
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import {
-  coversPosition,
-  EMPTY_POSITION,
-  formatPosition,
-  intersectPositions,
-  mergePositions,
-  type Position,
-  withoutLost,
-} from '../../wire/position.js';
-import type { ReadRequest, ReadResult } from '../history/local-reads.js';
+import { coversPosition, intersectPositions, type Position } from '../../wire/position.js';
+import type { ReadRequest, ReadResult } from '../history/read-result.js';
 import { COST, type Work } from '../slices.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { Feed } from './feed.js';
@@ -21,9 +13,8 @@ import { FEED_TIMES } from './times.js';
 export interface FeedControl {
   /** Calls `continueAll` for the feed again in a moment. */
   revisit(feed: Feed): void;
-  restartFrom(feed: Feed, cursor: Position): void;
   /** Asks for a new stream from the feed's position. */
-  reopen(feed: Feed, now: number): void;
+  reopen(feed: Feed): void;
 }
 
 export class ReaderCatchUp {
@@ -35,6 +26,8 @@ export class ReaderCatchUp {
   readonly #continuing = new Set<Feed>();
   /** Where readers from `now` start that were waiting when the feed got its source, and have their turn in a later slice. */
   readonly #starts = new WeakMap<Feed, Position | 'unknown'>();
+  /** The numbers of the reads from owners that are in flight. */
+  readonly #remoteReads = new Map<FeedReader, number>();
   #entriesSent = 0;
 
   constructor(parts: FeedParts, feeds: FeedControl) {
@@ -62,7 +55,7 @@ export class ReaderCatchUp {
       yield* visitInSteps(feed.laggingReaders, (reader) => {
         const before = this.#entriesSent;
         this.#keepStart(feed, reader);
-        this.continue(feed, reader, this.#parts.slices.now);
+        this.continue(feed, reader);
         return COST.channel + COST.item * (this.#entriesSent - before);
       });
     } finally {
@@ -74,80 +67,79 @@ export class ReaderCatchUp {
   #keepStart(feed: Feed, reader: FeedReader): void {
     const start = this.#starts.get(feed);
     if (start === undefined || !feed.isEstablished || !this.#mayStartAtHead(feed, reader)) return;
-    if (start === 'unknown') reader.state = 'catching';
-    else if (!coversPosition(start, feed.cursor)) reader.after = start;
+    if (start === 'unknown') reader.catchUpFrom('now');
+    else if (!coversPosition(start, feed.cursor)) reader.catchUpFrom(start);
   }
 
-  continue(feed: Feed, reader: FeedReader, now: number): void {
+  continue(feed: Feed, reader: FeedReader): void {
     if (!feed.isEstablished || reader.state === 'live' || reader.state === 'gone') return;
-    if (this.#mayStartAtHead(feed, reader)) return this.#startAtHead(feed, reader);
-    reader.state = 'catching';
-    if (feed.upstream.kind === 'remote') return this.#readFromOwner(feed, reader, feed.upstream.node, now);
+    if (this.#mayStartAtHead(feed, reader)) {
+      reader.confirmStart(feed.cursor, true, feed.hasEnded);
+      return feed.addLive(reader, feed.cursor);
+    }
+    reader.catchUpFrom(reader.after);
+    if (feed.state.kind === 'remote') return this.#readFromOwner(feed, reader, feed.state.tenure.owner);
+    const { localReads, slices } = this.#parts;
     for (let entries = 0; entries < LIMITS.catchUpEntriesMax; entries += LIMITS.catchUpReadMax) {
-      const result = this.#parts.localReads.read(feed.channel, nextRead(reader, now), now);
-      if (result === null) break;
-      this.#onRead(feed, reader, result, true, now);
-      if ((reader.state as FeedReader['state']) !== 'catching' || (result.complete && result.isSearching)) return;
+      if (!this.#onRead(feed, reader, localReads.read(feed.channel, nextRead(reader, slices.now), slices.now), true))
+        return;
     }
     this.#feeds.revisit(feed);
+  }
+
+  /** Returns whether a read from the owner was in flight. */
+  cancelRead(reader: FeedReader): boolean {
+    this.#parts.remoteReads.cancel(this.#remoteReads.get(reader) ?? 0);
+    return this.#remoteReads.delete(reader);
   }
 
   /** A reader from `now` that had to wait asks the owner where it starts, so that it gets what was published meanwhile. */
   #mayStartAtHead(feed: Feed, reader: FeedReader): boolean {
-    if (reader.after !== 'now' || reader.state !== 'waiting' || reader.attachedAt <= feed.interruptedAt) return false;
-    return this.#knowsHead(feed);
+    const isNewFromNow = reader.after === 'now' && reader.state === 'waiting';
+    return isNewFromNow && reader.attachedAt > feed.interruptedAt && this.#knowsHead(feed);
   }
 
   #knowsHead(feed: Feed): boolean {
-    return feed.upstream.kind === 'remote' || this.#parts.channels.isReadable(feed.channel);
+    return feed.state.kind === 'remote' || this.#parts.channels.isReadable(feed.channel);
   }
 
-  #startAtHead(feed: Feed, reader: FeedReader): void {
-    this.#confirmStart(reader, feed.cursor, true, feed.hasEnded);
-    reader.goLive(feed.cursor, feed.cursor);
-    feed.addLive(reader);
-  }
-
-  #readFromOwner(feed: Feed, reader: FeedReader, node: NodeId, now: number): void {
+  #readFromOwner(feed: Feed, reader: FeedReader, owner: NodeId): void {
     this.#feeds.revisit(feed);
-    if (reader.pendingRead > 0) return;
-    const onEnd = (result: ReadResult | null, endedAt: number): void =>
-      this.#onRemoteRead(feed, reader, node, result, endedAt);
-    const { remoteReads } = this.#parts;
-    reader.pendingRead = remoteReads.read(node, feed.channel, nextRead(reader, now), onEnd, now);
-  }
-
-  #onRemoteRead(feed: Feed, reader: FeedReader, node: NodeId, result: ReadResult | null, now: number): void {
-    reader.pendingRead = 0;
-    if (result === null) return this.#feeds.revisit(feed);
-    // if the node that answered also streams the feed, the read ends at the feed's cursor, because links keep the order
-    const endsAtCursor = feed.upstream.kind === 'remote' && feed.upstream.node === node;
-    this.#onRead(feed, reader, result, endsAtCursor, now);
-    if (reader.state !== 'live' && !result.isSearching) this.continue(feed, reader, now);
+    if (this.#remoteReads.has(reader)) return;
+    const onEnd = (result: ReadResult): void => {
+      this.#remoteReads.delete(reader);
+      // if the node that answered also streams the feed, the read ends at the feed's cursor, because links keep the order
+      const endsAtCursor = feed.state.kind === 'remote' && feed.state.tenure.owner === owner;
+      if (this.#onRead(feed, reader, result, endsAtCursor)) this.continue(feed, reader);
+    };
+    const { remoteReads, slices } = this.#parts;
+    this.#remoteReads.set(
+      reader,
+      remoteReads.read(owner, feed.channel, nextRead(reader, slices.now), onEnd, slices.now),
+    );
   }
 
   /**
-   * Handles one read by a reader that catches up. `endsAtCursor`: if complete, it ends at the feed's cursor. While
-   * `result.isSearching`, the owner may still lack entries.
+   * Handles one read by a reader that catches up. `endsAtCursor`: if it is complete, it ends at the feed's cursor. Returns whether the
+   * next read may follow at once.
    */
-  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean, now: number): void {
+  #onRead(feed: Feed, reader: FeedReader, result: ReadResult, endsAtCursor: boolean): boolean {
+    const { gap, position, complete, notYet } = result;
+    if (notYet === 'unreadable') {
+      this.#feeds.revisit(feed);
+      return false;
+    }
     if (typeof reader.after === 'string' && reader.after !== 'start') {
       // the owner has only said where `now` or `last-50` is. If it knows of fewer messages than there may be, `start` brings the gap
-      reader.after = result.gap === null ? result.position : 'start';
-      return;
+      reader.catchUpFrom(gap === null ? position : 'start');
+      return true;
     }
-    this.#confirmStartByRead(feed, reader, result, now);
-    if (result.gap !== null) reader.onGap(result.gap);
-    const had: Position = typeof reader.after === 'string' ? EMPTY_POSITION : reader.after;
-    const stillHas = result.gap === null ? had : withoutLost(had, result.gap.position);
-    for (let i = 0; i < result.entries.length; i++) reader.onEntryAfter(stillHas, result.entries[i]!);
+    const waitedMs = this.#parts.slices.now - Math.max(reader.attachedAt, feed.interruptedAt);
+    reader.takeRead(result, feed.hasEnded, waitedMs < FEED_TIMES.startWaitMs);
     this.#entriesSent += result.entries.length;
-    // after a gap only the read's position counts: the reader's own would report lost logs again
-    reader.after = result.gap === null ? mergePositions(had, result.position) : result.position;
-    // or the peer would ask the next owner for the skipped entries, and get a gap once they are removed
-    if (reader.isPeer && reader.hasStarted && hasSkippedEntries(had, result)) reader.onPosition(reader.after);
-    if (!result.complete || !endsAtCursor || result.isSearching) return this.#feeds.revisit(feed);
-    this.#join(feed, reader, reader.after, now);
+    if (complete && endsAtCursor && notYet === null) this.#join(feed, reader, reader.after as Position);
+    else this.#feeds.revisit(feed);
+    return reader.state === 'catching' && !(complete && notYet !== null);
   }
 
   /**
@@ -156,52 +148,19 @@ export class ReaderCatchUp {
    * reader reads from it until it has them. If that takes too long, the stream starts again at the last position that this
    * reader and the live ones have reached, and each skips the entries that it already has.
    */
-  #join(feed: Feed, reader: FeedReader, at: Position, now: number): void {
-    const hasAll = feed.upstream.kind !== 'remote' || coversPosition(at, feed.cursor);
+  #join(feed: Feed, reader: FeedReader, at: Position): void {
+    const hasAll = feed.state.kind !== 'remote' || coversPosition(at, feed.cursor);
     if (!hasAll) {
+      const { now } = this.#parts.slices;
       const since = this.#aheadOfOwner.get(feed) ?? now;
       this.#aheadOfOwner.set(feed, since);
       if (now - since < FEED_TIMES.ownerBehindMs) return this.#feeds.revisit(feed);
-      const common = intersectPositions(feed.cursor, at);
-      const cursor = new Map(feed.cursor);
-      feed.liveReaders.send((other) => other.goLive(other.withOwn(cursor), common));
-      this.#feeds.restartFrom(feed, common);
+      feed.rewindTo(intersectPositions(feed.cursor, at));
     }
     this.#aheadOfOwner.delete(feed);
-    reader.goLive(at, feed.cursor);
-    feed.addLive(reader);
-    if (!hasAll) this.#feeds.reopen(feed, now);
+    feed.addLive(reader, at);
+    if (!hasAll) this.#feeds.reopen(feed);
   }
-
-  /** While the owner searches for entries, it cannot tell whether the reader is at the end of a channel that has ended. */
-  #confirmStartByRead(feed: Feed, reader: FeedReader, result: ReadResult, now: number): void {
-    const { gap, entries, complete, isSearching } = result;
-    const from = typeof reader.after === 'string' ? result.position : reader.after;
-    const isAtEnd = complete && entries.length === 0 && !isSearching && feed.hasEnded;
-    if (reader.hasStarted) {
-      if (reader.mayBeAtEnd && isAtEnd) reader.onStart(formatPosition(from), gap === null, true);
-      reader.mayBeAtEnd &&= isSearching && entries.length === 0;
-      return;
-    }
-    const isUndecided = isSearching && entries.length === 0 && gap === null;
-    if (isUndecided && now - Math.max(reader.attachedAt, feed.interruptedAt) < FEED_TIMES.startWaitMs) return;
-    // a second `feed-start` would reset the peer's count of entries
-    reader.mayBeAtEnd = isUndecided && !reader.isPeer;
-    this.#confirmStart(reader, from, gap === null && !isSearching, isAtEnd);
-  }
-
-  #confirmStart(reader: FeedReader, position: Position, recovered: boolean, hasEnded: boolean): void {
-    if (reader.hasStarted) return;
-    reader.hasStarted = true;
-    reader.onStart(formatPosition(position), recovered, hasEnded);
-  }
-}
-
-/** Whether the read has moved the position further than its gap and its entries show, as past duplicates. */
-function hasSkippedEntries(had: Position, { gap, entries, position }: ReadResult): boolean {
-  const shown = new Map(gap?.position ?? had);
-  for (const { logId, s } of entries) shown.set(logId, s);
-  return !coversPosition(shown, position);
 }
 
 function nextRead({ after, attachedAt }: FeedReader, now: number): ReadRequest {

@@ -60,13 +60,8 @@ export class FeedQueue {
     return this.#punctual.waiting.size + this.#patient.waiting.size;
   }
 
-  has(feed: Feed): boolean {
-    return this.#punctual.waiting.has(feed) || this.#patient.waiting.has(feed);
-  }
-
   /** `mayPause`: the feed may take longer than `queueMs` if the owner is busy. */
   add(feed: Feed, owner: NodeId | undefined, mayPause: boolean, now: number): void {
-    if (this.has(feed)) return;
     if (this.#patient.waiting.size === 0) this.#patientOwner = owner;
     (mayPause && owner === this.#patientOwner ? this.#patient : this.#punctual).add(feed, now);
   }
@@ -74,8 +69,11 @@ export class FeedQueue {
   /** Removes and returns the next feed, if its turn has come. */
   take(now: number): Feed | undefined {
     const [oldest] = this.#unanswered;
-    if (oldest?.upstream.kind === 'requested' && oldest.upstream.node === this.#patientOwner)
-      this.#patient.pause(Math.max(this.#checkedAt, oldest.upstream.requestedAt + BUSY_AFTER_MS), now);
+    const request = oldest?.state;
+    if (request?.kind === 'requested' && request.tenure.owner === this.#patientOwner) {
+      const busySince = request.answerDueAt - FEED_TIMES.answerMs + BUSY_AFTER_MS;
+      this.#patient.pause(Math.max(this.#checkedAt, busySince), now);
+    }
     this.#checkedAt = now;
     const onlyIfDue = this.#unanswered.size >= UNANSWERED_MAX;
     return this.#punctual.take(now, onlyIfDue) ?? this.#patient.take(now, onlyIfDue);

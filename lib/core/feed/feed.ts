@@ -9,30 +9,30 @@ import { lengthOf } from '../../wire/entry-head.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { isEnd } from '../../wire/message-kind.js';
-import { mergePositions, type Position, shortened, withoutLost } from '../../wire/position.js';
+import { mergePositions, type Position, parsePosition, shortened, withoutLost } from '../../wire/position.js';
 import { Audience, type FanOut } from '../audience.js';
 import { hashOfId } from '../memory/known-ids.js';
-import type { Entry, Gap } from '../types.js';
+import type { Tenure } from '../tenures.js';
+import { type Entry, type Gap, positionAfter } from '../types.js';
+import type { DeliveredIds } from './delivered-ids.js';
 import type { FeedReader } from './reader.js';
 
-export type Upstream =
-  /** No source. The feed is opened again at `retryAt`. `backoffMs` is the wait after the next failure. */
-  | { readonly kind: 'none'; readonly retryAt: number; readonly backoffMs: number }
+/** Where a feed gets its entries, or has asked for them. `streamId` distinguishes the owner's messages from those of earlier streams. */
+type Source = { readonly tenure: Tenure } & (
   | { readonly kind: 'local' }
-  /** The owner was asked. `streamId` distinguishes its answers from those to earlier requests. */
-  | {
-      readonly kind: 'requested';
-      readonly node: NodeId;
-      readonly streamId: number;
-      readonly requestedAt: number;
-      readonly backoffMs: number;
-    }
-  /** `received` counts the entries that came under this `streamId`. */
-  | { readonly kind: 'remote'; readonly node: NodeId; readonly streamId: number; received: number };
+  | { readonly kind: 'requested'; readonly streamId: number; readonly answerDueAt: number; readonly backoffMs: number }
+  | { readonly kind: 'remote'; readonly streamId: number }
+);
 
-/** Shared by all feeds of channels that this node owns. */
-export const LOCAL: Upstream = { kind: 'local' };
+/** `backoffMs` is the wait after the next failure. */
+export type FeedState =
+  | Source
+  /** `idle`: not opened yet, or closed. `orphaned`: the tenure of its source has ended. `queued`: see feed-queue.ts. */
+  | { readonly kind: 'idle' | 'orphaned' | 'queued' }
+  | { readonly kind: 'retrying'; readonly since: number; readonly retryAt: number; readonly backoffMs: number };
 
+const IDLE: FeedState = { kind: 'idle' };
+const ORPHANED: FeedState = { kind: 'orphaned' };
 /** Must never be changed: all feeds without a position share it. */
 const EMPTY_CURSOR = new Map<LogId, number>();
 const NO_READERS: ReadonlySet<FeedReader> = new Set();
@@ -41,17 +41,17 @@ export class Feed {
   readonly channel: string;
   readonly slot: Slot;
   readonly liveReaders: Audience<FeedReader>;
-  upstream: Upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
-  /** When the feed last lost its source, or failed to get one. No integer at first, or V8 would rebuild all feeds at a join. */
-  interruptedAt = Number.NEGATIVE_INFINITY;
-  /** The last other node that streamed to this feed. */
-  lastOwner: NodeId | null = null;
+  readonly #deliveredIds: DeliveredIds;
+  #state = IDLE;
+  /** No integer at first, or V8 would rebuild all feeds at a join. */
+  #interruptedAt = Number.NEGATIVE_INFINITY;
+  /** The last other node that streamed to this feed, and how many entries it has sent in that stream. */
+  #lastOwner: NodeId | null = null;
+  #streamedCount = 0;
   /** The owner has changed. The new owner may send messages again that the previous one had in another log. */
-  mayHaveDuplicates = false;
-  /** It has delivered a message that is not stored. */
-  hadEphemeral = false;
-  /** Seed for the hashes of delivered ids. A new seed makes the feed forget them, as new readers may lack those messages. */
-  idSeed = 0;
+  #mayHaveDuplicates = false;
+  #hadEphemeral = false;
+  #idSeed = 0;
   /** After a gap the owner may take the id of a keyed message as new, and dropping that would leave readers with the wrong value. */
   #gapCount = 0;
   /** The id of the message that ended the channel; '' if it is older than this feed, and null if the channel has not ended. */
@@ -62,10 +62,32 @@ export class Feed {
   #outdatedReaders: Set<FeedReader> | null = null;
   #mayHaveOutdated = false;
 
-  constructor(channel: string, slot: Slot, fanOut: FanOut) {
+  constructor(channel: string, slot: Slot, fanOut: FanOut, deliveredIds: DeliveredIds) {
     this.channel = channel;
     this.slot = slot;
     this.liveReaders = new Audience(fanOut);
+    this.#deliveredIds = deliveredIds;
+  }
+
+  /** A feed is orphaned as soon as the tenure of its source ends, so no entry passes while it waits to be opened again. */
+  get state(): FeedState {
+    const state = this.#state;
+    return 'tenure' in state && state.tenure.state !== 'current' ? ORPHANED : state;
+  }
+
+  /** The present source, or the former one of an orphaned feed. */
+  get source(): Source | undefined {
+    return 'tenure' in this.#state ? this.#state : undefined;
+  }
+
+  /** When the feed last lost its source, or failed to get one. */
+  get interruptedAt(): number {
+    return this.#interruptedAt;
+  }
+
+  enter(state: FeedState): void {
+    this.#state = state;
+    if (state.kind === 'retrying') this.#interruptedAt = state.since;
   }
 
   /** The position of the live readers, once they have the messages that wait for them. */
@@ -73,17 +95,9 @@ export class Feed {
     return this.#cursor;
   }
 
-  set cursor(position: Position) {
-    this.#cursor = position.size === 0 ? EMPTY_CURSOR : new Map(position);
-  }
-
   /** The channel has ended, and live readers have its last message. */
   get hasEnded(): boolean {
     return this.#endId !== null;
-  }
-
-  set hasEnded(hasEnded: boolean) {
-    this.#endId = hasEnded ? '' : null;
   }
 
   /** Readers in state `waiting` or `catching`. */
@@ -96,7 +110,18 @@ export class Feed {
   }
 
   get isEstablished(): boolean {
-    return this.upstream.kind === 'local' || this.upstream.kind === 'remote';
+    const { kind } = this.state;
+    return kind === 'local' || kind === 'remote';
+  }
+
+  /**
+   * Whether the feed may put off its request to this owner. Only after a move, and only if all its readers are clients that have
+   * started. Not if the channel has ephemeral messages, because these are lost while there is no stream.
+   */
+  mayWaitFor(owner: NodeId | undefined): boolean {
+    if (owner === this.#lastOwner || this.#hadEphemeral) return false;
+    const { first } = this.liveReaders;
+    return this.#laggingReaders === null && !this.isEmpty && first.every((reader) => reader.isClient);
   }
 
   addLagging(reader: FeedReader): void {
@@ -104,26 +129,57 @@ export class Feed {
     this.#laggingReaders.add(reader);
   }
 
-  addLive(reader: FeedReader): void {
+  /** `at`: the reader's own position. */
+  addLive(reader: FeedReader, at: Position): void {
+    reader.goLive(at, this.#cursor);
     this.#removeLagging(reader);
     // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
     this.liveReaders.add(reader, reader.isClient);
   }
 
-  /** The live readers begin to catch up from where they are. `onLagging` is called for each, in a large room later. */
-  restartLive(onLagging: () => void): void {
+  /** This node serves the channel now. Live readers first catch up with `head`; `onLagging` is called for each, in a large room later. */
+  beginLocal(head: Position, hasEnded: boolean, onLagging: () => void): void {
     const cursor = new Map(this.#cursor);
     this.liveReaders.disband((reader) => {
-      reader.after = reader.withOwn(cursor);
-      reader.ahead = null;
-      reader.state = 'catching';
+      reader.catchUpFrom(reader.withOwn(cursor));
       this.addLagging(reader);
       onLagging();
     });
+    this.#restartFrom(head);
+    this.#endId = hasEnded ? '' : null;
+  }
+
+  /** The owner has begun a stream. Live readers continue from their own position, and without any the feed starts at `position`. */
+  beginStream(owner: NodeId, position: Position, hasEnded: boolean): void {
+    const isContinued = this.liveReaders.size > 0;
+    if (isContinued) this.#mayHaveDuplicates ||= this.#lastOwner !== owner;
+    else this.#restartFrom(position);
+    this.#lastOwner = owner;
+    this.#streamedCount = 0;
+    // for live readers, the entries that follow say whether a channel that has ended begins again
+    if (hasEnded || !isContinued) this.#endId = hasEnded ? '' : null;
+  }
+
+  /** Moves the feed back to an earlier position. Live readers will skip the entries that they already have. */
+  rewindTo(position: Position): void {
+    const cursor = new Map(this.#cursor);
+    this.liveReaders.send((reader) => reader.goLive(reader.withOwn(cursor), position));
+    this.#restartFrom(position);
+  }
+
+  /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
+  #restartFrom(position: Position): void {
+    this.#setCursor(position);
+    this.#idSeed = this.#deliveredIds.newSeed();
+    this.#mayHaveDuplicates = false;
+  }
+
+  #setCursor(position: Position): void {
+    this.#cursor = position.size === 0 ? EMPTY_CURSOR : new Map(position);
   }
 
   remove(reader: FeedReader): void {
-    reader.state = 'gone';
+    reader.onDetached();
     this.#outdatedReaders?.delete(reader);
     if (!this.#removeLagging(reader)) this.liveReaders.delete(reader);
   }
@@ -134,7 +190,32 @@ export class Feed {
     return true;
   }
 
-  /** The hot path: one message to all live readers. Few are ever ahead of the feed: see `FeedReader.ahead`. */
+  /**
+   * Delivers entries of the owner's stream. `sentBefore`: how many it has sent before these. Returns false if some of those are
+   * missing. Only that count shows it, because a log has entries of many channels, so the numbers of one channel have holes anyway.
+   */
+  deliverStreamed(sentBefore: number, entries: readonly Entry[]): boolean {
+    if (sentBefore !== this.#streamedCount) return false;
+    this.#streamedCount += entries.length;
+    for (let i = 0; i < entries.length; i++) this.#deliverUnlessDuplicate(entries[i]!);
+    this.endBatch();
+    return true;
+  }
+
+  #deliverUnlessDuplicate(entry: Entry): void {
+    if (entry.kind === 'ephemeral') return this.deliverEphemeral(entry);
+    // an ephemeral message whose data was not valid
+    if (entry.s === 0) return;
+    if (this.#mayHaveDuplicates && this.#deliveredIds.has(this.#hashOf(entry), entry.time))
+      return this.deliverPosition(parsePosition(positionAfter(entry)));
+    // the channel was cleared, so its ids are free again
+    if (idToDelete(entry) === null) this.#idSeed = this.#deliveredIds.newSeed();
+    // an erased message may be so because of a clearing, which has already freed its id
+    if (entry.kind !== 'erased') this.#deliveredIds.add(this.#hashOf(entry), entry.time);
+    this.deliver(entry);
+  }
+
+  /** The hot path: one message to all live readers. Few are ever ahead of the feed: see `FeedReader.isAhead`. */
   deliver(stored: Entry): void {
     if (this.#cursor === EMPTY_CURSOR) this.#cursor = new Map();
     this.#advance(stored);
@@ -143,7 +224,7 @@ export class Feed {
     // which of the waiting readers skip the value is not known yet
     if (entry.key !== undefined && this.liveReaders.isLarge) this.#mayHaveOutdated = true;
     this.liveReaders.send((reader) => {
-      if (reader.ahead === null) reader.onEntry(entry);
+      if (!reader.isAhead) reader.onEntry(entry);
       else this.#deliverWhileAhead(reader, entry);
     }, lengthOf(entry));
   }
@@ -177,12 +258,12 @@ export class Feed {
    * readers on other nodes do not get it.
    */
   deliverEphemeral(message: Entry, isHereOnly = false): void {
-    this.hadEphemeral = true;
+    this.#hadEphemeral = true;
     const cursor = this.liveReaders.isLarge ? new Map(this.#cursor) : this.#cursor;
     const entry = ephemeralEntry(this.#lasting(message), cursor);
     this.liveReaders.send((reader) => {
       if (isHereOnly && reader.isPeer) return;
-      reader.onEntry(reader.ahead === null ? entry : ephemeralEntry(entry, reader.withOwn(cursor)));
+      reader.onEntry(reader.isAhead ? ephemeralEntry(entry, reader.withOwn(cursor)) : entry);
     }, lengthOf(entry));
   }
 
@@ -193,27 +274,24 @@ export class Feed {
   }
 
   /** The hash by which the feed recognises a message that it has delivered. */
-  hashOf({ channel, user, id, key }: Entry): number {
-    return hashOfId(channel, user, id, key === undefined ? this.idSeed : ~this.idSeed ^ (this.#gapCount << 20));
+  #hashOf({ channel, user, id, key }: Entry): number {
+    return hashOfId(channel, user, id, key === undefined ? this.#idSeed : ~this.#idSeed ^ (this.#gapCount << 20));
   }
 
   deliverGap(gap: Gap): void {
     this.#gapCount++;
-    this.cursor = withoutLost(this.#cursor, gap.position);
-    this.advanceTo(gap.position);
+    // a clearing may be among the missed entries, and it frees the ids of the channel
+    if (gap.reason !== 'size') this.#idSeed = this.#deliveredIds.newSeed();
+    this.#setCursor(mergePositions(withoutLost(this.#cursor, gap.position), gap.position));
     const position = new Map(gap.position);
     this.liveReaders.send((reader) => reader.onGap({ ...gap, position: reader.withOwn(position) }));
   }
 
   /** Advances the position without a message. */
   deliverPosition(position: Position): void {
-    this.advanceTo(position);
+    this.#setCursor(mergePositions(this.#cursor, position));
     const copy = new Map(position);
     this.liveReaders.send((reader) => reader.onPosition(reader.withOwn(copy)));
-  }
-
-  advanceTo(position: Position): void {
-    this.cursor = mergePositions(this.#cursor, position);
   }
 }
 

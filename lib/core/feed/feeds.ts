@@ -3,96 +3,86 @@
  * new owner, from the feed's position (`cursor`). Invariant: the next message of a live reader comes directly after that
  * position, or the reader gets a gap notice first.
  */
-import { idToDelete } from '../../wire/entry.js';
 import type { NodeId } from '../../wire/ids.js';
-import { LIMITS } from '../../wire/limits.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
-import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { FanOut } from '../audience.js';
-import { RecentIds } from '../memory/known-ids.js';
 import { renewInSteps } from '../renewals.js';
 import { COST, COST_PER_SHARE } from '../slices.js';
-import { type Entry, type Gap, positionAfter } from '../types.js';
-import { BrokenStreams } from './broken-streams.js';
+import { Tenures } from '../tenures.js';
+import type { Entry, Gap } from '../types.js';
+import { visitInSteps } from '../visit-in-steps.js';
 import { ReaderCatchUp } from './catch-up.js';
-import { Feed, LOCAL } from './feed.js';
+import { DeliveredIds } from './delivered-ids.js';
+import { Feed, type FeedState } from './feed.js';
 import { FeedQueue } from './feed-queue.js';
-import { MovedFeeds } from './moved-feeds.js';
 import type { FeedParts } from './parts.js';
 import type { FeedReader } from './reader.js';
 import { FEED_TIMES } from './times.js';
 
-type FeedMessage = Extract<
-  RoutingMessage,
-  { type: 'feed-start' | 'feed-entries' | 'feed-gap' | 'feed-position' | 'feed-end' }
->;
+type FeedMessage = Extract<RoutingMessage, { type: `feed-${string}` }>;
 
 export class Feeds {
   readonly #parts: FeedParts;
   readonly #feeds = new Map<string, Feed>();
-  /** Feeds to check again later: without a source, or with readers that catch up. */
+  readonly #tenures = new Tenures();
+  /** Feeds to check again later: those that wait for a retry, and those with readers that catch up. */
   readonly #toRevisit = new Set<Feed>();
   /** Feeds that wait for the owner's answer, in the order in which they have asked. */
   readonly #requested = new Set<Feed>();
   readonly #queue = new FeedQueue();
-  /** Hashes of the ids of messages that other nodes streamed here, to recognise duplicates from a new owner. */
-  readonly #delivered = new RecentIds(LIMITS.deliveredIdsMax);
-  #idsForgottenAt = 0;
-  #lastIdSeed = 0;
+  readonly #deliveredIds = new DeliveredIds();
+  /** Owners have changed, or links have broken, since `#findOwners` last began. */
+  #needsOwners = false;
   #lastStreamId = 0;
   readonly #fanOut: FanOut;
   readonly #catchUp: ReaderCatchUp;
-  readonly #moved: MovedFeeds;
-  readonly #broken: BrokenStreams;
+  readonly #findOwners: (budget: number) => void;
   readonly #revisitAll: (budget: number) => void;
-  readonly #openDue: (budget: number) => void;
+  readonly #openQueued: (budget: number) => void;
 
   constructor(parts: FeedParts) {
     this.#parts = parts;
     this.#fanOut = { slices: parts.slices, waitingBytes: 0 };
     this.#catchUp = new ReaderCatchUp(parts, {
       revisit: (feed) => void this.#toRevisit.add(feed),
-      restartFrom: (feed, cursor) => this.#restartFrom(feed, cursor),
-      reopen: (feed, now) => {
-        this.#cancelUpstream(feed);
-        this.#open(feed, now);
+      reopen: (feed) => {
+        this.#interrupt(feed, 0);
+        this.#open(feed);
       },
     });
-    this.#moved = new MovedFeeds(parts, {
-      leaveSource: (feed) => this.#leaveSource(feed),
-      revisit: (feed) => this.#revisit(feed, this.#now),
-    });
-    this.#broken = new BrokenStreams(parts.slices, this.#feeds, (feed) => this.#onStreamBroken(feed));
+    this.#findOwners = parts.slices.job(() => this.#findOwnersInSteps());
     this.#revisitAll = parts.slices.job(() => this.#revisitInSteps());
-    this.#openDue = parts.slices.job(() => this.#openInSteps());
+    this.#openQueued = parts.slices.job(() => this.#openInSteps());
   }
 
   get size(): number {
     return this.#feeds.size;
   }
 
-  /** Starts to serve the reader from `reader.after`. */
-  attach(reader: FeedReader, now: number): void {
-    let feed = this.#checked(reader.channel);
+  /** Starts to serve a new reader. */
+  attach(reader: FeedReader): void {
+    let feed = this.#feeds.get(reader.channel);
     if (feed === undefined) {
-      feed = new Feed(reader.channel, this.#parts.placement.slotOf(reader.channel), this.#fanOut);
+      feed = new Feed(reader.channel, this.#parts.placement.slotOf(reader.channel), this.#fanOut, this.#deliveredIds);
       this.#feeds.set(reader.channel, feed);
     }
-    reader.state = 'waiting';
-    reader.attachedAt = now;
     feed.addLagging(reader);
-    if (feed.isEstablished) this.#catchUp.continue(feed, reader, now);
-    else this.#open(feed, now);
+    if (feed.isEstablished) this.#catchUp.continue(feed, reader);
+    else this.#open(feed);
   }
 
-  detach(reader: FeedReader): void {
+  /** Returns whether the reader was waiting for a read from the owner. */
+  detach(reader: FeedReader): boolean {
     const feed = this.#feeds.get(reader.channel);
-    this.#parts.remoteReads.cancel(reader.pendingRead);
-    reader.pendingRead = 0;
-    if (feed === undefined) return;
-    feed.remove(reader);
-    if (feed.isEmpty) this.#close(feed);
+    feed?.remove(reader);
+    if (feed?.isEmpty) {
+      this.#dropStream(feed);
+      this.#enter(feed, { kind: 'idle' });
+      this.#feeds.delete(feed.channel);
+      this.#toRevisit.delete(feed);
+    }
+    return this.#catchUp.cancelRead(reader);
   }
 
   /** Gives the reader at once what waits for it in a large room, unless that is more than `messagesMax`. */
@@ -122,8 +112,8 @@ export class Feeds {
   renewLeases(): Generator<number, void> {
     return renewInSteps<Feed, { channel: string; streamId: number }>(this.#feeds.values(), {
       cost: COST.check,
-      visit: ({ channel, upstream }, add) => {
-        if (upstream.kind === 'remote') add(upstream.node, { channel, streamId: upstream.streamId });
+      visit: ({ channel, state }, add) => {
+        if (state.kind === 'remote') add(state.tenure.owner, { channel, streamId: state.streamId });
       },
       send: (owner, items) => this.#parts.network.sendRouting(owner, { type: 'interest-renew', items }),
     });
@@ -133,8 +123,8 @@ export class Feeds {
 
   /** Committed entries of a channel that this node owns. */
   onEntries(channel: string, entries: readonly Entry[]): void {
-    const feed = this.#feeds.get(channel);
-    if (feed === undefined || feed.upstream.kind !== 'local') return;
+    const feed = this.#localFeed(channel);
+    if (feed === undefined) return;
     for (let i = 0; i < entries.length; i++) feed.deliver(entries[i]!);
     feed.endBatch();
     this.#catchUp.continueAll(feed);
@@ -142,278 +132,226 @@ export class Feeds {
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
   onEphemeral(message: Entry, isHereOnly = false): void {
-    const feed = this.#feeds.get(message.channel);
-    if (isHereOnly || feed?.upstream.kind === 'local') feed?.deliverEphemeral(message, isHereOnly);
+    const feed = isHereOnly ? this.#feeds.get(message.channel) : this.#localFeed(message.channel);
+    feed?.deliverEphemeral(message, isHereOnly);
   }
 
   onGap(channel: string, gap: Gap): void {
-    const feed = this.#feeds.get(channel);
-    if (feed?.upstream.kind === 'local') feed.deliverGap(gap);
+    this.#localFeed(channel)?.deliverGap(gap);
   }
 
   /** The channel's position advanced without a message for readers, for example past a duplicate. */
   onPosition(channel: string, position: Position): void {
-    const feed = this.#feeds.get(channel);
-    if (feed?.upstream.kind === 'local') feed.deliverPosition(position);
+    this.#localFeed(channel)?.deliverPosition(position);
   }
 
-  /** This node has got an entry of the channel as a copy, so the feed has something to deliver. */
-  onReceived(channel: string, now: number): void {
-    if (this.#queue.size + this.#toRevisit.size === 0 && !this.#moved.isChecking && !this.#broken.isChecking) return;
-    const feed = this.#checked(channel);
-    if (feed?.upstream.kind !== 'none' || now < feed.upstream.retryAt) return;
+  #localFeed(channel: string): Feed | undefined {
+    const feed = this.#feeds.get(channel);
+    return feed?.state.kind === 'local' ? feed : undefined;
+  }
+
+  /** This node has got an entry of the channel as a copy, so the feed has something to deliver, and must not wait for its turn. */
+  onReceived(channel: string): void {
+    const feed = this.#feeds.get(channel);
+    if (feed === undefined || feed.isEstablished || this.#isBackingOff(feed)) return;
     // a feed of this node's own channel must not read while entries are being stored
-    if (this.#parts.placement.ownerOf(feed.slot) !== this.#parts.self) this.#open(feed, now);
+    if (this.#parts.placement.ownerOf(feed.slot) !== this.#parts.self) this.#open(feed);
   }
 
-  /** Someone wants to know who reads the channel, so its feed must not wait in the queue. */
-  hurry(channel: string, now: number): void {
+  /** A node wants to know who reads the channel, so its feed must not wait in the queue. */
+  hurry(channel: string): void {
     const feed = this.#feeds.get(channel);
-    if (feed !== undefined && this.#queue.has(feed)) this.#open(feed, now);
+    if (feed?.state.kind === 'queued') this.#open(feed);
   }
 
   // changes of the table and of peers
 
-  beforeTable(): void {
-    this.#moved.finish();
-  }
-
-  /** Feeds whose channel has another owner now give up their source. They find the new one from the next `tick` on. */
+  /** Feeds whose channel has moved lose their source at once. They look for the new owner from the next `tick` on. */
   onTable(): void {
-    this.#moved.onTable(this.#feeds);
+    const { self, channels, placement } = this.#parts;
+    this.#tenures.end('moved', (slot, owner) =>
+      owner === self ? !channels.serves(slot) : placement.ownerOf(slot) !== owner,
+    );
+    this.#needsOwners = true;
   }
 
   /** The link to the peer broke or is new, so its streams must be requested again. */
   onPeerReset(peer: NodeId): void {
-    this.#broken.onPeerReset(peer);
+    if (this.#tenures.end('broken', (_, owner) => owner === peer)) this.#needsOwners = true;
   }
 
-  onMessage(from: NodeId, m: FeedMessage, now: number): void {
+  onMessage(from: NodeId, m: FeedMessage): void {
     const feed = this.#feeds.get(m.channel);
     if (feed === undefined) return;
-    this.#checkLink(feed);
-    const { upstream } = feed;
-    if (upstream.kind !== 'requested' && upstream.kind !== 'remote') return;
-    if (upstream.node !== from || upstream.streamId !== m.streamId) return;
-    if (upstream.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued();
+    const { state } = feed;
+    if (state.kind !== 'requested' && state.kind !== 'remote') return;
+    if (state.tenure.owner !== from || state.streamId !== m.streamId) return;
+    // the answer makes room for the next request
+    if (state.kind === 'requested' && this.#queue.delete(feed)) this.#openQueued(COST_PER_SHARE);
     switch (m.type) {
       case 'feed-start':
-        if (feed.liveReaders.size === 0) this.#restartFrom(feed, parsePosition(m.position));
-        feed.upstream = { kind: 'remote', node: from, streamId: m.streamId, received: 0 };
-        feed.mayHaveDuplicates = feed.liveReaders.size > 0 && (feed.mayHaveDuplicates || feed.lastOwner !== from);
-        feed.lastOwner = from;
-        // live readers continue from their position, and the entries that follow it say whether the channel begins again
-        if (m.hasEnded || feed.liveReaders.size === 0) feed.hasEnded = m.hasEnded === true;
-        this.#catchUp.onEstablished(feed);
-        return;
+        this.#enter(feed, { kind: 'remote', tenure: state.tenure, streamId: m.streamId });
+        feed.beginStream(from, parsePosition(m.position), m.hasEnded === true);
+        return this.#catchUp.onEstablished(feed);
       case 'feed-entries':
-        // only the count shows whether entries were lost: their `s` have holes anyway, as a log has entries of many channels
-        if (upstream.kind !== 'remote' || upstream.received !== m.at)
-          return this.#retryLater(feed, now, FEED_TIMES.retryMs);
-        upstream.received += m.entries.length;
-        for (let i = 0; i < m.entries.length; i++) this.#deliver(feed, m.entries[i]!);
-        return feed.endBatch();
+        if (state.kind !== 'remote' || !feed.deliverStreamed(m.at, m.entries))
+          this.#interrupt(feed, FEED_TIMES.retryMs);
+        return;
       case 'feed-gap':
         return feed.deliverGap({ reason: m.reason, position: parsePosition(m.position) });
       case 'feed-position':
         return feed.deliverPosition(parsePosition(m.position));
       case 'feed-end':
-        // the owner has ended the stream, so it needs no `interest-drop`
-        feed.upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
-        return this.#retryLater(feed, now, upstream.kind === 'requested' ? upstream.backoffMs : 0);
+        return this.#retryLater(feed, state.kind === 'requested' ? state.backoffMs : 0);
       default:
         m satisfies never;
     }
   }
 
   nextWakeAt(now: number): number {
-    const waiting = this.#toRevisit.size + this.#requested.size + this.#queue.size;
-    return waiting === 0 ? Number.POSITIVE_INFINITY : now + FEED_TIMES.retryMs;
+    const hasWork = this.#needsOwners || this.#toRevisit.size + this.#requested.size + this.#queue.size > 0;
+    return hasWork ? now + FEED_TIMES.retryMs : Number.POSITIVE_INFINITY;
   }
 
   /** Also call it when this node has begun to serve slots. */
   tick(now: number): void {
-    // after `idTtlMs`, a new message may have the id of one that retention has removed
-    if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs / 2) {
-      // this node was suspended, so the latest ids are too old as well
-      if (now - this.#idsForgottenAt >= TIMEOUTS.idTtlMs) this.#delivered.forgetEarlier();
-      this.#idsForgottenAt = now;
-      this.#delivered.forgetEarlier();
-    }
+    this.#deliveredIds.tick(now);
     for (const feed of this.#requested) {
-      if (feed.upstream.kind === 'requested' && !isOverdue(feed.upstream, now)) break;
+      if (feed.state.kind === 'requested' && now < feed.state.answerDueAt) break;
       this.#requested.delete(feed);
-      if (feed.upstream.kind === 'requested') this.#toRevisit.add(feed);
+      this.#toRevisit.add(feed);
     }
+    if (this.#needsOwners) this.#findOwners(COST_PER_SHARE);
     if (this.#toRevisit.size > 0) this.#revisitAll(COST_PER_SHARE);
-    this.#openQueued();
-  }
-
-  get #now(): number {
-    return this.#parts.slices.now;
-  }
-
-  *#revisitInSteps(): Generator<number, void> {
-    for (const feed of [...this.#toRevisit]) yield this.#revisit(feed, this.#now);
-  }
-
-  /** Returns the cost. */
-  #revisit(feed: Feed, now: number): number {
-    this.#checkLink(feed);
-    if (!this.#toRevisit.delete(feed) || feed.isEmpty || this.#feeds.get(feed.channel) !== feed) return 0;
-    const { upstream } = feed;
-    const readers = feed.laggingReaders.size;
-    if (feed.isEstablished) this.#catchUp.continueAll(feed);
-    else if (upstream.kind === 'none' && (now >= upstream.retryAt || this.#parts.channels.serves(feed.slot)))
-      this.#openOrQueue(feed, now);
-    else if (upstream.kind === 'requested' && isOverdue(upstream, now)) this.#retryLater(feed, now, upstream.backoffMs);
-    else {
-      if (upstream.kind === 'none') this.#toRevisit.add(feed);
-      return COST.glance;
-    }
-    // the rest of the readers continue in slices of their own
-    return COST.channel + Math.min(COST.channel * readers, COST_PER_SHARE);
-  }
-
-  #deliver(feed: Feed, entry: Entry): void {
-    if (entry.kind === 'ephemeral') return feed.deliverEphemeral(entry);
-    // an ephemeral message whose data was not valid
-    if (entry.s === 0) return;
-    let hash = feed.hashOf(entry);
-    if (feed.mayHaveDuplicates && this.#delivered.has(hash))
-      return feed.deliverPosition(parsePosition(positionAfter(entry)));
-    if (idToDelete(entry) === null) {
-      // the channel was cleared, so its ids are free again
-      feed.idSeed = ++this.#lastIdSeed;
-      hash = feed.hashOf(entry);
-    }
-    // a clearing that has already freed the id may be what erased it
-    if (entry.kind !== 'erased') this.#delivered.add(hash);
-    feed.deliver(entry);
+    if (this.#queue.size > 0) this.#openQueued(COST_PER_SHARE);
   }
 
   // finding the source
 
-  #checkLink(feed: Feed): void {
-    if (!this.#broken.isChecking) return;
-    this.#broken.check(feed);
+  #findOwnersInSteps(): Iterable<number, void> {
+    this.#needsOwners = false;
+    return visitInSteps(this.#feeds, (feed) =>
+      feed.isEstablished || feed.state.kind === 'requested' ? COST.glance : COST.update + this.#openOrQueue(feed),
+    );
   }
 
-  /** The owner has ended the stream too, so it needs no `interest-drop`. */
-  #onStreamBroken(feed: Feed): void {
-    feed.upstream = { kind: 'none', retryAt: this.#now, backoffMs: 0 };
-    this.#queue.delete(feed);
-    feed.interruptedAt = this.#now;
-    this.#toRevisit.add(feed);
+  *#revisitInSteps(): Generator<number, void> {
+    for (const feed of [...this.#toRevisit]) if (this.#toRevisit.delete(feed)) yield this.#revisit(feed);
   }
 
-  /** The channel's feed, after it has left a source that no longer owns the channel, or whose link has broken. */
-  #checked(channel: string): Feed | undefined {
-    const feed = this.#feeds.get(channel);
-    if (feed === undefined) return undefined;
-    this.#checkLink(feed);
-    if (!this.#moved.isChecking) return feed;
-    this.#moved.check(feed);
-    return this.#feeds.get(channel);
+  /** Returns the cost. */
+  #revisit(feed: Feed): number {
+    const { state } = feed;
+    const cost = costOfVisit(feed);
+    if (feed.isEstablished) this.#catchUp.continueAll(feed);
+    else if (state.kind === 'requested') {
+      if (this.#parts.slices.now < state.answerDueAt) return COST.glance;
+      this.#interrupt(feed, state.backoffMs);
+    } else if (this.#isBackingOff(feed)) {
+      this.#toRevisit.add(feed);
+      return COST.glance;
+    } else this.#openOrQueue(feed);
+    return cost;
   }
 
-  /** Peers that read the feed have to ask the new owner themselves. If it has no other readers, it ends with them. */
-  #leaveSource(feed: Feed): void {
-    const wasLocal = feed.upstream.kind === 'local';
-    this.#retryLater(feed, this.#now, 0);
-    if (wasLocal) for (const reader of [...feed.liveReaders.first, ...feed.laggingReaders]) reader.onChannelMoved();
+  /** The pause after a failure only spares other nodes, so it ends when this node serves the channel. */
+  #isBackingOff({ state, slot }: Feed): boolean {
+    return state.kind === 'retrying' && this.#parts.slices.now < state.retryAt && !this.#parts.channels.serves(slot);
   }
 
-  #openOrQueue(feed: Feed, now: number): void {
-    if (!this.#mayQueue(feed)) return this.#open(feed, now);
-    this.#queue.add(feed, this.#parts.placement.ownerOf(feed.slot), !this.#parts.presence.isTracked(feed.channel), now);
-    this.#openDue(0);
+  /** Returns the cost. */
+  #openOrQueue(feed: Feed): number {
+    const { placement, presence, slices } = this.#parts;
+    const cost = costOfVisit(feed);
+    if (feed.state.kind === 'orphaned') this.#interrupt(feed, 0);
+    if (!this.#mayQueue(feed)) this.#open(feed);
+    else if (feed.state.kind !== 'queued') {
+      this.#enter(feed, { kind: 'queued' });
+      this.#queue.add(feed, placement.ownerOf(feed.slot), !presence.isTracked(feed.channel), slices.now);
+      this.#openQueued(0);
+    }
+    return cost;
   }
 
-  /** A moved feed can wait if its readers have started, and this node would notice a stored message for them. */
-  #mayQueue({ channel, slot, cursor, lastOwner, hadEphemeral, liveReaders, laggingReaders }: Feed): boolean {
-    const owner = this.#parts.placement.ownerOf(slot);
-    if (owner === this.#parts.self || owner === lastOwner || hadEphemeral || laggingReaders.size > 0) return false;
-    if (!this.#parts.placement.isHolder(slot) || this.#parts.localReads.hasNews(channel, cursor)) return false;
-    return liveReaders.first.every((reader) => reader.isClient);
-  }
-
-  #openQueued(): void {
-    if (this.#queue.size > 0) this.#openDue(COST_PER_SHARE);
+  /** A feed may wait for its turn if it is quiet, and if this node would notice a stored message for it, as a copy of its slot. */
+  #mayQueue(feed: Feed): boolean {
+    const { self, placement, localReads } = this.#parts;
+    const owner = placement.ownerOf(feed.slot);
+    if (owner === self || !feed.mayWaitFor(owner)) return false;
+    return placement.isHolder(feed.slot) && !localReads.hasNews(feed.channel, feed.cursor);
   }
 
   *#openInSteps(): Generator<number, void> {
-    for (let feed = this.#queue.take(this.#now); feed !== undefined; feed = this.#queue.take(this.#now)) {
-      this.#open(feed, this.#now);
-      if (feed.upstream.kind === 'requested') this.#queue.onAsked(feed);
+    const { slices } = this.#parts;
+    for (let feed = this.#queue.take(slices.now); feed !== undefined; feed = this.#queue.take(slices.now)) {
+      this.#open(feed);
+      if (feed.state.kind === 'requested') this.#queue.onAsked(feed);
       yield COST.channel;
     }
   }
 
-  #open(feed: Feed, now: number): void {
-    if (feed.upstream.kind === 'requested') return;
-    this.#queue.delete(feed);
-    if (this.#parts.channels.serves(feed.slot)) return this.#openLocal(feed, now);
-    const owner = this.#parts.placement.ownerOf(feed.slot);
-    this.#parts.channels.hurry(feed.slot, now);
+  /** Connects the feed to this node's own channel, or asks the owner for a stream. */
+  #open(feed: Feed): void {
+    const { self, channels, placement, network, slices } = this.#parts;
+    if (feed.state.kind === 'orphaned') this.#interrupt(feed, 0);
+    const { channel, slot, state } = feed;
+    if (state.kind === 'requested' || feed.isEmpty) return;
+    if (channels.serves(slot)) return this.#openLocal(feed);
+    const owner = placement.ownerOf(slot);
+    channels.hurry(slot, slices.now);
     // the slot has no owner, or this node is still taking it over
-    if (owner === undefined || owner === this.#parts.self) return this.#retryLater(feed, now, FEED_TIMES.retryMs);
-    const backoffMs = feed.upstream.kind === 'none' ? feed.upstream.backoffMs : 0;
+    if (owner === undefined || owner === self) return this.#retryLater(feed, FEED_TIMES.retryMs);
     const streamId = ++this.#lastStreamId;
-    this.#broken.onRequested(owner, streamId);
-    feed.upstream = { kind: 'requested', node: owner, streamId, requestedAt: now, backoffMs };
+    const backoffMs = state.kind === 'retrying' ? state.backoffMs : 0;
+    const answerDueAt = slices.now + FEED_TIMES.answerMs;
+    this.#enter(feed, { kind: 'requested', tenure: this.#tenures.of(slot, owner), streamId, answerDueAt, backoffMs });
     const after = feed.liveReaders.size === 0 ? 'now' : formatPosition(feed.cursor);
-    this.#parts.network.sendRouting(owner, { type: 'interest', channel: feed.channel, streamId, after });
-    this.#requested.delete(feed);
-    this.#requested.add(feed);
+    network.sendRouting(owner, { type: 'interest', channel, streamId, after });
   }
 
-  /** This node serves the channel now. Live readers first catch up from where they are. */
-  #openLocal(feed: Feed, now: number): void {
-    feed.upstream = LOCAL;
-    feed.restartLive(() => void this.#toRevisit.add(feed));
-    this.#restartFrom(feed, this.#parts.localReads.head(feed.channel));
-    feed.hasEnded = this.#parts.localReads.hasEnded(feed.channel);
+  #openLocal(feed: Feed): void {
+    const { self, localReads, presence, slices } = this.#parts;
+    const { channel, slot } = feed;
+    this.#enter(feed, { kind: 'local', tenure: this.#tenures.of(slot, self) });
+    feed.beginLocal(localReads.head(channel), localReads.hasEnded(channel), () => void this.#toRevisit.add(feed));
     this.#catchUp.onEstablished(feed);
-    if (feed.interruptedAt >= 0) this.#parts.presence.onFeedMovedHere(feed.channel, now);
+    if (feed.interruptedAt >= 0) presence.onFeedMovedHere(channel, slices.now);
   }
 
-  /** New readers may start before messages that the feed has delivered, so these must not count as duplicates any more. */
-  #restartFrom(feed: Feed, cursor: Position): void {
-    feed.cursor = cursor;
-    feed.idSeed = ++this.#lastIdSeed;
-    feed.mayHaveDuplicates = false;
+  /** Gives up the feed's source. The feed is opened again after `waitMs`. */
+  #interrupt(feed: Feed, waitMs: number): void {
+    const hadOwnChannel = feed.source?.tenure.owner === this.#parts.self;
+    this.#dropStream(feed);
+    this.#retryLater(feed, waitMs);
+    if (!hadOwnChannel || this.#parts.channels.serves(feed.slot)) return;
+    // peers have to ask the new owner themselves. If the feed has no other readers, it ends with them
+    for (const reader of [...feed.liveReaders.first, ...feed.laggingReaders]) reader.onChannelMoved();
   }
 
-  #retryLater(feed: Feed, now: number, backoffMs: number): void {
-    const nextBackoffMs = Math.min(Math.max(backoffMs * 2, FEED_TIMES.retryMs), FEED_TIMES.retryMsMax);
-    this.#cancelUpstream(feed);
-    feed.upstream = { kind: 'none', retryAt: now + backoffMs, backoffMs: nextBackoffMs };
-    feed.interruptedAt = now;
-    this.#toRevisit.add(feed);
+  /** Tells the node that streams to the feed, if any, to stop. If the link has broken, it has stopped already. */
+  #dropStream({ channel, source }: Feed): void {
+    if (source === undefined || source.kind === 'local' || source.tenure.state === 'broken') return;
+    this.#parts.network.sendRouting(source.tenure.owner, { type: 'interest-drop', channel, streamId: source.streamId });
   }
 
-  #cancelUpstream(feed: Feed): void {
-    const { upstream } = feed;
+  #retryLater(feed: Feed, waitMs: number): void {
+    const { now } = this.#parts.slices;
+    const backoffMs = Math.min(Math.max(waitMs * 2, FEED_TIMES.retryMs), FEED_TIMES.retryMsMax);
+    this.#enter(feed, { kind: 'retrying', since: now, retryAt: now + waitMs, backoffMs });
+  }
+
+  /** The only place that changes a feed's state, so that the collections of feeds always agree with it. */
+  #enter(feed: Feed, state: FeedState): void {
+    feed.enter(state);
     this.#queue.delete(feed);
-    if (upstream.kind === 'remote' || upstream.kind === 'requested') {
-      this.#parts.network.sendRouting(upstream.node, {
-        type: 'interest-drop',
-        channel: feed.channel,
-        streamId: upstream.streamId,
-      });
-    }
-    feed.upstream = { kind: 'none', retryAt: 0, backoffMs: 0 };
-  }
-
-  #close(feed: Feed): void {
-    this.#cancelUpstream(feed);
-    this.#feeds.delete(feed.channel);
-    this.#toRevisit.delete(feed);
     this.#requested.delete(feed);
+    if (state.kind === 'requested') this.#requested.add(feed);
+    if (state.kind === 'retrying') this.#toRevisit.add(feed);
+    else if (state.kind === 'queued') this.#toRevisit.delete(feed);
   }
 }
 
-function isOverdue({ requestedAt }: { readonly requestedAt: number }, now: number): boolean {
-  return now >= requestedAt + FEED_TIMES.answerMs;
+/** Lagging readers beyond one share continue in slices of their own. */
+function costOfVisit({ laggingReaders }: Feed): number {
+  return COST.channel + Math.min(COST.channel * laggingReaders.size, COST_PER_SHARE);
 }

@@ -44,7 +44,7 @@ class PeerReader extends FeedReader {
   #sentCount = 0;
 
   constructor(parent: PeerReaders, link: LinkStreams, m: Interest, now: number) {
-    super(m.channel, m.after === 'now' ? 'now' : parsePosition(m.after));
+    super(m.channel, m.after === 'now' ? 'now' : parsePosition(m.after), now);
     this.#parent = parent;
     this.link = link;
     this.streamId = m.streamId;
@@ -130,7 +130,7 @@ export class PeerReaders {
     this.#links.set(from, link);
     const reader = new PeerReader(this, link, m, now);
     link.readers.set(m.channel, reader);
-    this.parts.feeds.attach(reader, now);
+    this.parts.feeds.attach(reader);
   }
 
   /** Nodes with readers of the channel. */

@@ -5,6 +5,8 @@
 import type { StartWord } from '../../wire/after.js';
 import type { LogId } from '../../wire/ids.js';
 import {
+  coversPosition,
+  EMPTY_POSITION,
   formatPosition,
   lastEntryOf,
   lostName,
@@ -13,7 +15,9 @@ import {
   type Position,
   parsePosition,
   readUpTo,
+  withoutLost,
 } from '../../wire/position.js';
+import type { ReadResult } from '../history/read-result.js';
 import { type Entry, type Gap, positionAfter } from '../types.js';
 
 /**
@@ -24,25 +28,41 @@ export type FeedReaderState = 'waiting' | 'catching' | 'live' | 'gone';
 
 export abstract class FeedReader {
   readonly channel: string;
-  state: FeedReaderState = 'waiting';
+  readonly attachedAt: number;
+  #state: FeedReaderState = 'waiting';
   /** Where the reader starts, as a word or a position. While it catches up, its current position. */
-  after: StartWord | Position;
-  /** `onStart` has been called for this subscription. */
-  hasStarted = false;
-  /** `onStart` was called while the owner lacked entries that the reader has, so it could not say whether the channel has ended. */
-  mayBeAtEnd = false;
-  attachedAt = 0;
-  /** The request number of a read from the owner that is in flight, otherwise 0. */
-  pendingRead = 0;
+  #after: StartWord | Position;
+  /**
+   * Whether `onStart` has been called. `provisional`: it has, but the owner lacked entries that the reader has, so it could not say
+   * whether the channel has ended.
+   */
+  #start: 'unconfirmed' | 'provisional' | 'confirmed' = 'unconfirmed';
   /**
    * A live reader may have entries that its feed has yet to deliver, for example after a partition. This is the last of them in
    * each log. The reader skips the entries up to there. Nearly always null, and then it costs nothing on the hot path.
    */
-  ahead: Map<LogId, number> | null = null;
+  #ahead: Map<LogId, number> | null = null;
 
-  constructor(channel: string, after: StartWord | Position) {
+  constructor(channel: string, after: StartWord | Position, now: number) {
     this.channel = channel;
-    this.after = after;
+    this.attachedAt = now;
+    this.#after = after;
+  }
+
+  get state(): FeedReaderState {
+    return this.#state;
+  }
+
+  get after(): StartWord | Position {
+    return this.#after;
+  }
+
+  get hasStarted(): boolean {
+    return this.#start !== 'unconfirmed';
+  }
+
+  get isAhead(): boolean {
+    return this.#ahead !== null;
   }
 
   /** True if the reader is another node. */
@@ -65,33 +85,87 @@ export abstract class FeedReader {
   /** This node has lost the channel to another owner. Only a peer has to know. */
   onChannelMoved(): void {}
 
+  onDetached(): void {
+    this.#state = 'gone';
+  }
+
+  catchUpFrom(after: StartWord | Position): void {
+    this.#state = 'catching';
+    this.#after = after;
+    this.#ahead = null;
+  }
+
+  /** Calls `onStart`, unless that has been done. */
+  confirmStart(position: Position, recovered: boolean, hasEnded: boolean): void {
+    if (this.hasStarted) return;
+    this.#start = 'confirmed';
+    this.onStart(formatPosition(position), recovered, hasEnded);
+  }
+
+  /**
+   * Takes the result of one read while it catches up. `hasEnded`: the channel has ended. `mayWait`: its start may still be held back
+   * while the owner searches for entries.
+   */
+  takeRead(result: ReadResult, hasEnded: boolean, mayWait: boolean): void {
+    const { gap, entries, position } = result;
+    const had = typeof this.#after === 'string' ? EMPTY_POSITION : this.#after;
+    this.#confirmStartByRead(result, hasEnded, mayWait);
+    if (gap !== null) this.onGap(gap);
+    const stillHas = gap === null ? had : withoutLost(had, gap.position);
+    for (let i = 0; i < entries.length; i++) this.#onEntryAfter(stillHas, entries[i]!);
+    // after a gap only the read's position counts: the reader's own would report lost logs again
+    this.#after = gap === null ? mergePositions(had, position) : position;
+    // a peer must learn of skipped entries, or it would ask the next owner for them, and get a gap once they are removed
+    if (this.isPeer && this.hasStarted && hasSkippedEntries(had, result)) this.onPosition(this.#after);
+  }
+
+  /** While the owner searches for entries, it cannot tell whether the reader is at the end of a channel that has ended. */
+  #confirmStartByRead(
+    { gap, entries, position, complete, notYet }: ReadResult,
+    hasEnded: boolean,
+    mayWait: boolean,
+  ): void {
+    const from = typeof this.#after === 'string' ? position : this.#after;
+    const hasAll = complete && entries.length === 0 && notYet === null;
+    const isOwnerUnsure = notYet !== null && entries.length === 0;
+    if (this.#start === 'provisional' && !isOwnerUnsure) {
+      this.#start = 'confirmed';
+      if (hasAll && hasEnded) this.onStart(formatPosition(from), gap === null, true);
+    }
+    const isUndecided = isOwnerUnsure && gap === null;
+    if (this.hasStarted || (isUndecided && mayWait)) return;
+    this.confirmStart(from, gap === null && notYet === null, hasAll && hasEnded);
+    // a peer gets no second `feed-start`, because that would reset its count of entries
+    if (isUndecided && !this.isPeer) this.#start = 'provisional';
+  }
+
   /** The position of this live reader when its feed is at `position`. */
   withOwn(position: Position): Position {
-    return this.ahead === null ? position : mergePositions(position, this.ahead);
+    return this.#ahead === null ? position : mergePositions(position, this.#ahead);
   }
 
   /** Whether the entry has a key, and the reader skips it because it had it before its log was lost. */
   skipsLostValue({ key, logId, s }: Entry): boolean {
-    return key !== undefined && s <= (this.ahead?.get(lostName(logId)) ?? 0);
+    return key !== undefined && s <= (this.#ahead?.get(lostName(logId)) ?? 0);
   }
 
   /** An entry for a live reader that is ahead of its feed in some log. */
   onEntryWhileAhead(entry: Entry): void {
-    const ahead = this.ahead!;
+    const ahead = this.#ahead!;
     const hadUpTo = lastEntryOf(ahead, entry.logId);
     if (hadUpTo <= entry.s) {
       ahead.delete(entry.logId);
       ahead.delete(lostName(entry.logId));
     }
-    if (hadUpTo < entry.s) this.onEntryAfter(ahead, entry);
-    if (ahead.size === 0) this.ahead = null;
+    if (hadUpTo < entry.s) this.#onEntryAfter(ahead, entry);
+    if (ahead.size === 0) this.#ahead = null;
   }
 
   /**
    * Delivers the entry to a reader that already has everything up to `had`, and adds `had` to the entry's position. Otherwise a
    * client that resumes from this entry's position would get those messages again.
    */
-  onEntryAfter(had: Position, entry: Entry): void {
+  #onEntryAfter(had: Position, entry: Entry): void {
     if (had.size === 0 || (had.size === 1 && had.has(entry.logId))) return this.onEntry(entry);
     const position = new Map(mergePositions(parsePosition(positionAfter(entry)), had));
     position.delete(entry.logId);
@@ -108,8 +182,15 @@ export abstract class FeedReader {
       // a log that was reported as lost keeps its other name, or the next position would bring the same gap again
       ahead.set(name, s);
     }
-    this.ahead = ahead;
-    this.after = 'now';
-    this.state = 'live';
+    this.#ahead = ahead;
+    this.#after = 'now';
+    this.#state = 'live';
   }
+}
+
+/** Whether the read has moved the position further than its gap and its entries show, as past duplicates. */
+function hasSkippedEntries(had: Position, { gap, entries, position }: ReadResult): boolean {
+  const shown = new Map(gap?.position ?? had);
+  for (const { logId, s } of entries) shown.set(logId, s);
+  return !coversPosition(shown, position);
 }

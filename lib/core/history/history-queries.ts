@@ -6,7 +6,7 @@ import { ERROR_MEANINGS } from '../../wire/error-meanings.js';
 import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { EMPTY_POSITION, formatPosition, parsePosition } from '../../wire/position.js';
+import { formatPosition, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { HistoryResult, QueryOptions, ResultCallback } from '../api.js';
@@ -15,8 +15,9 @@ import type { Channels } from '../channel/channels.js';
 import type { PeerNetwork } from '../peer-network.js';
 import type { Placement } from '../placement.js';
 import { type Entry, positionAfter } from '../types.js';
-import type { LocalReads, ReadResult } from './local-reads.js';
-import type { RemoteReads } from './remote-reads.js';
+import type { LocalReads } from './local-reads.js';
+import { type ReadResult, UNREADABLE } from './read-result.js';
+import { answerTo, type RemoteReads } from './remote-reads.js';
 
 export const QUERY_TIMES = {
   /** How long a read waits at most for subscribers to get the messages published before it. */
@@ -153,29 +154,8 @@ export class HistoryQueries {
   }
 
   #answerRead(from: NodeId, m: Read, now: number): number {
-    const header = { type: 'read-answer', req: m.req, channel: m.channel } as const;
     const result = this.#read(m.channel, m, now);
-    if (result === null) {
-      const notOwner = {
-        owner: false,
-        gap: null,
-        entries: [],
-        position: formatPosition(EMPTY_POSITION),
-        complete: false,
-        isSearching: false,
-      };
-      this.#parts.network.sendRouting(from, { ...header, ...notOwner });
-      return 0;
-    }
-    this.#parts.network.sendRouting(from, {
-      ...header,
-      owner: true,
-      gap: result.gap && { reason: result.gap.reason, position: formatPosition(result.gap.position) },
-      entries: result.entries,
-      position: formatPosition(result.position),
-      complete: result.complete,
-      isSearching: result.isSearching,
-    });
+    this.#parts.network.sendRouting(from, answerTo(m, result));
     return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
   }
 
@@ -210,7 +190,7 @@ export class HistoryQueries {
     // no owner, or this node is still taking over the slot
     if (owner === undefined || owner === this.#parts.self) return retryLater(query, now);
     query.retryAt = Number.POSITIVE_INFINITY;
-    const onEnd = (result: ReadResult | null, endedAt: number): void => {
+    const onEnd = (result: ReadResult, endedAt: number): void => {
       if (this.#queries.has(query) && this.#addResult(query, result, endedAt)) this.#readNext(query, endedAt);
     };
     this.#parts.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
@@ -220,10 +200,11 @@ export class HistoryQueries {
     const bytesBefore = query.bytes;
     for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
       const result = this.#read(query.channel, nextRead(query), now);
-      if (result === null && this.#parts.channels.copies.refusesPublishes) readsOn = this.#end(query, TOO_FEW_NODES);
+      if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
+        readsOn = this.#end(query, TOO_FEW_NODES);
       else readsOn = this.#addResult(query, result, now);
       // many deleted messages lie ahead, and other channels are served first
-      if (readsOn && result!.entries.length === 0 && result!.gap === null) {
+      if (readsOn && result.entries.length === 0 && result.gap === null) {
         query.retryAt = now;
         break;
       }
@@ -241,16 +222,18 @@ export class HistoryQueries {
     return false;
   }
 
-  #waitsForSearch(query: HistoryQuery, { isSearching }: ReadResult, now: number): boolean {
-    if (!isSearching || query.isCatchingUp) return false;
+  /** Whether the query ignores this result and asks again. It waits for the owner's search only for a while, and a catch-up not at all. */
+  #mustWait(query: HistoryQuery, { notYet }: ReadResult, now: number): boolean {
+    if (notYet === 'unreadable') return true;
+    if (notYet === null || query.isCatchingUp) return false;
+    query.pauseMs = QUERY_TIMES.retryMs;
     query.searchingSince ??= now;
     return now - query.searchingSince < QUERY_TIMES.searchWaitMs;
   }
 
-  /** Adds the result of one read, or null if the owner could not give one. Returns true if the next read can follow at once. */
-  #addResult(query: HistoryQuery, read: ReadResult | null, now: number): boolean {
-    if (read === null || this.#waitsForSearch(query, read, now)) {
-      if (read !== null) query.pauseMs = QUERY_TIMES.retryMs;
+  /** Adds the result of one read. Returns true if the next read can follow at once. */
+  #addResult(query: HistoryQuery, read: ReadResult, now: number): boolean {
+    if (this.#mustWait(query, read, now)) {
       retryLater(query, now);
       return false;
     }
@@ -260,7 +243,7 @@ export class HistoryQueries {
       entries.push(entry);
       query.bytes += entry.data.length;
     }
-    query.gap ??= read.gap?.reason ?? (read.isSearching && !query.isCatchingUp ? 'unknown' : null);
+    query.gap ??= read.gap?.reason ?? (read.notYet !== null && !query.isCatchingUp ? 'unknown' : null);
     const previous = query.cursor;
     if (parseState(previous) !== null) {
       const value = { entries, position, gap: query.gap !== null, isState: true, hasMore: !read.complete };
@@ -269,7 +252,8 @@ export class HistoryQueries {
     query.cursor = formatPosition(position);
     const isStuck = read.entries.length === 0 && read.gap === null && query.cursor === previous;
     const isFull = entries.length >= query.limit || query.bytes >= LIMITS.historyAnswerBytes;
-    if (!read.complete && !read.isSearching && !isStuck && !isFull) return true;
+    const hasMore = !read.complete && read.notYet === null;
+    if (hasMore && !isStuck && !isFull) return true;
     return this.#end(query, {
       ok: true,
       value: { entries, position, gap: query.gap !== null, gapReason: query.gap ?? undefined },
@@ -277,14 +261,10 @@ export class HistoryQueries {
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(
-    channel: string,
-    request: Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>,
-    now: number,
-  ): ReadResult | null {
+  #read(channel: string, request: Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>, now: number): ReadResult {
     const { after, limit, waitedMs, isEdited } = request;
     const { localReads } = this.#parts;
-    if (!localReads.hasLease(now)) return null;
+    if (!localReads.hasLease(now)) return UNREADABLE;
     if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
     const version = parseState(after);
     if (version !== null) return localReads.state(channel, version);
@@ -298,14 +278,14 @@ export class HistoryQueries {
   }
 
   /** The result's position is that of its oldest message, because the next page comes before that one. */
-  #readBefore(channel: string, before: string, limit: number): ReadResult | null {
+  #readBefore(channel: string, before: string, limit: number): ReadResult {
     const result = this.#parts.localReads.latest(
       channel,
       Math.min(limit, LIMITS.historyMessagesMax),
       parsePosition(before),
     );
-    const oldest = result?.entries[0];
-    return result && { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
+    const oldest = result.entries[0];
+    return { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
   }
 }
 

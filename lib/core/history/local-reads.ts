@@ -28,29 +28,10 @@ import { newestEdit, withNewestEdit } from '../channel/edits.js';
 import type { ChannelStore } from '../channel/store.js';
 import type { ClusterClock } from '../clock.js';
 import type { Entry, Gap } from '../types.js';
+import { type GapEvidence, gapReasonOf } from './gaps.js';
 import type { LostLogs } from './lost-logs.js';
+import { type ReadRequest, type ReadResult, UNREADABLE } from './read-result.js';
 import { statePage } from './state-pages.js';
-
-export interface ReadResult {
-  /** Sent before the entries; null if nothing is missing. */
-  readonly gap: Gap | null;
-  readonly entries: readonly Entry[];
-  /** Where the reader is after the entries. */
-  readonly position: Position;
-  /** False if there is more to read from `position`. */
-  readonly complete: boolean;
-  /** This node may still lack entries of the channel, so the reader has to ask again. */
-  readonly isSearching: boolean;
-}
-
-/** What a reader asks for. With `now`, `waitedMs` is how long ago it asked: it gets what was published since. */
-export interface ReadRequest {
-  readonly after: StartWord | Position;
-  readonly limit: number;
-  readonly waitedMs?: number | undefined;
-  /** For history: each message has the data of its newest edit. */
-  readonly isEdited?: boolean | undefined;
-}
 
 /** Clocks of nodes differ by up to this much (../clock.ts). Stamps that are further ahead say nothing about time. */
 const CLOCK_SPREAD_MS = 1_000;
@@ -110,12 +91,9 @@ export class LocalReads {
     return this.#store.channel(name)?.head() ?? EMPTY_POSITION;
   }
 
-  /**
-   * The newest messages, in the channel's order. With `before`, only those before the message at that position. Null while the
-   * channel is not readable.
-   */
-  latest(name: string, limit: number, before?: Position): ReadResult | null {
-    if (!this.#channels.isReadable(name)) return null;
+  /** The newest messages, in the channel's order. With `before`, only those before the message at that position. */
+  latest(name: string, limit: number, before?: Position): ReadResult {
+    if (!this.#channels.isReadable(name)) return UNREADABLE;
     const channel = this.#store.channel(name);
     const position = this.head(name);
     let entries: Entry[] = [];
@@ -127,27 +105,27 @@ export class LocalReads {
       for (let i = start; i < end; i++) reading.add(i);
       entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
-    const wantsOlder = start === 0 && entries.length < limit;
-    let reason: GapReason | null = wantsOlder && this.#mayHaveLostHistory(this.#slotOf(name)) ? 'lost' : null;
-    if (wantsOlder && this.#wasEvicted(name, channel)) reason ??= 'size';
-    return {
-      gap: reason === null ? null : { reason, position },
-      entries,
-      position,
-      complete: true,
-      isSearching: false,
-    };
+    const wantsBeginning = start === 0 && entries.length < limit;
+    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted: wantsBeginning && this.#wasEvicted(name) });
+    return { gap, entries, position, complete: true, notYet: null };
   }
 
-  /** The page of the channel's state after this version. Null while the channel is not readable. */
-  state(name: string, after: string): ReadResult | null {
+  /** The page of the channel's state after this version. */
+  state(name: string, after: string): ReadResult {
     const page = this.#channels.isReadable(name) ? statePage(this.#store, name, after) : null;
-    if (page === null) return null;
+    if (page === null) return UNREADABLE;
     const position = this.head(name);
-    const gap: Gap | null = this.#mayHaveLostHistory(this.#slotOf(name)) ? { reason: 'lost', position } : null;
-    return { ...page, gap, position, isSearching: false };
+    return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true }), position, notYet: null };
   }
 
+  /** Adds what this node knows of the channel and its slot to the evidence of a read. `position`: where the reader is after the gap. */
+  #gapAt(name: string, position: Position, evidence: GapEvidence): Gap | null {
+    const mayHaveLostHistory = evidence.wantsBeginning === true && this.#mayHaveLostHistory(this.#slotOf(name));
+    const reason = gapReasonOf({ ...evidence, hasFirstMessage: this.#hasFirstMessage(name), mayHaveLostHistory });
+    return reason === null ? null : { reason, position: shortened(position) };
+  }
+
+  /** History shows a message with the data of its newest edit, so that is the length that counts. */
   #lengthInHistory(channel: Channel, address: number): number {
     const entry = this.#store.entries.at(address);
     const { length } = entry;
@@ -169,8 +147,8 @@ export class LocalReads {
   }
 
   /** Whether a full node may have removed the channel's beginning. */
-  #wasEvicted(name: string, channel: Channel | undefined): boolean {
-    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(channel);
+  #wasEvicted(name: string): boolean {
+    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(name);
   }
 
   /** The index of the first of the newest `limit` messages before `end`, or of fewer if they exceed `bytesMax`. */
@@ -192,63 +170,46 @@ export class LocalReads {
     return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
   }
 
-  /**
-   * Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. Null while
-   * the channel is not readable.
-   */
-  read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult | null {
-    if (!this.#channels.isReadable(name) || !this.hasLease(now)) return null;
-    const channel = this.#store.channel(name);
+  /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
+  read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult {
+    if (!this.#channels.isReadable(name) || !this.hasLease(now)) return UNREADABLE;
     if (typeof after === 'string' && after !== 'start') return this.#readStart(name, after, waitedMs, now);
+    const [channel, slot] = [this.#store.channel(name), this.#slotOf(name)];
     const from = after === 'start' ? EMPTY_POSITION : after;
-    const slot = this.#slotOf(name);
-    const check = this.#lostLogs.check(name, slot, from, now);
-    if (check.mustWait) return { gap: null, entries: [], position: from, complete: true, isSearching: true };
-    const { position, isSearching } = check;
-    let reason = check.reason ?? this.#skipRemoved(channel, slot, position);
-    if (from.size === 0 && this.#hasFirstMessage(channel)) reason = null;
-    if (this.#wasEvicted(name, channel) && this.#skipEvicted(channel, slot, position)) reason ??= 'size';
-    if (after === 'start' && this.#mayHaveLostHistory(slot)) reason ??= 'lost';
-    if (channel === undefined) {
-      const gap = reason === null ? null : { reason, position };
-      return { gap, entries: [], position, complete: true, isSearching };
-    }
-    let afterGap = new Map(position);
+    const { position, unavailable, search } = this.#lostLogs.check(name, slot, from, now);
+    const notYet = search === 'over' ? null : 'searching';
+    if (search === 'blocking') return { gap: null, entries: [], position: from, complete: true, notYet };
+    const removed = this.#skipRemoved(channel, slot, position);
+    const wasEvicted = this.#wasEvicted(name) && this.#skipEvicted(channel, slot, position);
+    const evidence = {
+      unavailable,
+      removed,
+      wasEvicted,
+      hasNothing: from.size === 0,
+      wantsBeginning: after === 'start',
+    };
+    if (channel === undefined)
+      return { gap: this.#gapAt(name, position, evidence), entries: [], position, complete: true, notYet };
     const reading = new Reading(this.#store, channel, position, isEdited);
-    let i = this.#startAfter(channel, position);
-    for (; i < channel.length && reading.entries.length < limit && !reading.isFull; i++) {
-      const isAfterHole = reading.isAfterHole(i);
-      if (isAfterHole || reading.isLateDeletion(i)) {
-        // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
-        if (reading.entries.length > 0) break;
-        reason ??= isAfterHole ? channel.removalReason : 'reset';
-        afterGap = new Map(reading.skipHole(i));
-      }
-      reading.add(i);
-    }
-    const complete = i >= channel.length;
-    if (complete) reading.skipToEnd();
-    const gap = reason === null ? null : { reason, position: shortened(afterGap) };
-    return { gap, entries: reading.entries, position: shortened(position), complete, isSearching };
+    const { interruption, afterGap, complete } = reading.addFrom(this.#startAfter(channel, position), limit);
+    const gap = this.#gapAt(name, afterGap, { ...evidence, interruption });
+    return { gap, entries: reading.entries, position: shortened(position), complete, notYet };
   }
 
+  /** Finds the position that `now` or `last-50` stands for. */
   #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
     const channel = this.#store.channel(name);
-    let position = this.#startPosition(channel, after, waitedMs, now);
-    let gap: Gap | null = null;
-    if (after !== 'now' && position.size === 0 && this.#mayHaveLostHistory(this.#slotOf(name))) {
-      gap = { reason: 'lost', position };
-    } else if (after !== 'now' && (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name, channel)) {
-      const skipped = new Map(position);
-      this.#skipEvicted(channel, this.#slotOf(name), skipped);
-      position = skipped;
-      gap = { reason: 'size', position };
-    }
-    return { gap, entries: [], position, complete: after === 'now', isSearching: false };
+    const position = new Map(this.#startPosition(channel, after, waitedMs, now));
+    if (after === 'now') return { gap: null, entries: [], position, complete: true, notYet: null };
+    const wantsBeginning = position.size === 0;
+    const wasEvicted = (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name);
+    if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
+    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted });
+    return { gap, entries: [], position, complete: false, notYet: null };
   }
 
-  /** The channel still has its first message, so whatever is missing from its logs belonged to other channels. */
-  #hasFirstMessage(channel: Channel | undefined): boolean {
+  #hasFirstMessage(name: string): boolean {
+    const channel = this.#store.channel(name);
     const first = channel?.at(0);
     return first !== undefined && channel!.removedStamp === 0 && this.#store.entries.at(first).isFirst;
   }
@@ -394,19 +355,44 @@ class Reading {
     this.#position = position;
   }
 
-  get isFull(): boolean {
-    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX;
+  /**
+   * Adds up to `limit` entries from this index on. `interruption`: why the first of them does not directly follow the reader's last one.
+   * `afterGap`: the position just before that entry.
+   */
+  addFrom(index: number, limit: number): { interruption: GapReason | null; afterGap: Position; complete: boolean } {
+    let interruption: GapReason | null = null;
+    let afterGap = new Map(this.#position);
+    for (; index < this.#channel.length && !this.#isFull(limit); index++) {
+      const isAfterHole = this.#isAfterHole(index);
+      if (isAfterHole || this.#isLateDeletion(index)) {
+        // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
+        if (this.entries.length > 0) break;
+        interruption ??= isAfterHole ? this.#channel.removalReason : 'reset';
+        this.#position.set(this.#partOf(index).log.id, this.#store.entries.at(this.#channel.at(index)!).previous);
+        afterGap = new Map(this.#position);
+      }
+      this.add(index);
+    }
+    const complete = index >= this.#channel.length;
+    if (complete) this.#skipToEnd();
+    return { interruption, afterGap, complete };
+  }
+
+  #isFull(limit: number): boolean {
+    return (
+      this.entries.length >= limit || this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX
+    );
   }
 
   /** Entries between the last one that the reader has and the one at this index were removed. */
-  isAfterHole(index: number): boolean {
+  #isAfterHole(index: number): boolean {
     const entry = this.#store.entries.at(this.#channel.at(index)!);
     const { log, deliveredUpTo } = this.#partOf(index);
     const had = lastEntryOf(this.#position, log.id);
     return entry.s > had && entry.s <= deliveredUpTo && entry.previous > had;
   }
 
-  isLateDeletion(index: number): boolean {
+  #isLateDeletion(index: number): boolean {
     const address = this.#channel.at(index)!;
     if (!this.#channel.hasDeletions || this.#has(address)) return false;
     const { entries, deletions } = this.#store;
@@ -418,13 +404,6 @@ class Reading {
   #has(address: number): boolean {
     const { entries } = this.#store;
     return entries.sOf(address) <= lastEntryOf(this.#position, entries.partAt(this.#channel, address).log.id);
-  }
-
-  /** Moves the position past the removed entries, and returns it. */
-  skipHole(index: number): Position {
-    const { log } = this.#partOf(index);
-    this.#position.set(log.id, this.#store.entries.at(this.#channel.at(index)!).previous);
-    return this.#position;
   }
 
   /** Adds the entry, unless the reader already has its message, or readers may not get it yet. */
@@ -445,7 +424,7 @@ class Reading {
   }
 
   /** At the end of the channel, moves the position past entries that no reader gets. */
-  skipToEnd(): void {
+  #skipToEnd(): void {
     for (const { log, deliveredUpTo } of this.#channel.parts) {
       if (deliveredUpTo > lastEntryOf(this.#position, log.id)) this.#position.set(log.id, deliveredUpTo);
     }

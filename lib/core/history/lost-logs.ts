@@ -36,11 +36,12 @@ export interface PositionCheck {
   /** Where the reader continues. */
   readonly position: Map<LogId, number>;
   /** Why entries that the position names are no longer available; null if none are missing. */
-  readonly reason: GapReason | null;
-  /** Some of those entries may still arrive. */
-  readonly isSearching: boolean;
-  /** The reader gets nothing for now, because entries that look new may be duplicates of those missing here. */
-  readonly mustWait: boolean;
+  readonly unavailable: GapReason | null;
+  /**
+   * Whether such entries may still arrive. While the search is `running`, the reader gets what there is. While it is `blocking`, the
+   * reader gets nothing, because entries that look new may be duplicates of those that are missing here.
+   */
+  readonly search: 'over' | 'running' | 'blocking';
 }
 
 export class LostLogs {
@@ -65,8 +66,10 @@ export class LostLogs {
     for (const { log, deliveredUpTo } of channel?.parts ?? [])
       if (!from.has(log.id) && readUpTo(from, log.id) > 0) position.set(log.id, deliveredUpTo);
     let reason: GapReason | null = null;
-    let isSearching = false;
-    let mustWait = false;
+    let search: PositionCheck['search'] = 'over';
+    const searchOn = (blocks: boolean): void => {
+      search = blocks || search === 'blocking' ? 'blocking' : 'running';
+    };
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
@@ -86,8 +89,7 @@ export class LostLogs {
       if (s <= end) {
         if (part !== undefined && s <= part.last) {
           // the entry is held here, but not committed
-          isSearching = true;
-          mustWait ||= now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS;
+          searchOn(now - this.#copies.changedAt < MEMBER_CHANGE_WAIT_MS);
           continue;
         }
         // `#addReturned` has named the log again, with a gap
@@ -97,9 +99,8 @@ export class LostLogs {
       } else {
         const since = this.#searches.get(id)?.since ?? now;
         if (!this.#isSearchOver(id, slot, now)) {
-          isSearching = true;
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
-          mustWait ||= isRecent && !this.#copies.hasLostOnlyHolder(slot);
+          searchOn(isRecent && !this.#copies.hasLostOnlyHolder(slot));
           continue;
         }
         reason = end < 0 ? 'unknown' : 'lost';
@@ -108,7 +109,7 @@ export class LostLogs {
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
     if (hasKeys && this.#addReturned(channel, slot, position)) reason ??= 'lost';
-    return { position, reason, isSearching, mustWait };
+    return { position, unavailable: reason, search };
   }
 
   /**

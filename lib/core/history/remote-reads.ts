@@ -1,17 +1,17 @@
-/** Reads channels that other nodes own. Each read ends once: with the owner's answer, or with null if no owner can give one. */
+/** Reads channels that other nodes own. Each read ends once: with the owner's answer, or as unreadable if none comes. */
 import type { NodeId } from '../../wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { PeerNetwork } from '../peer-network.js';
-import type { ReadRequest, ReadResult } from './local-reads.js';
+import { type ReadRequest, type ReadResult, UNREADABLE } from './read-result.js';
 
-/** An unanswered read ends with null after this time, and the caller may retry. */
+/** An unanswered read ends after this time, and the caller may retry. */
 const READ_TIMEOUT_MS = 2_000;
 
 type ReadAnswer = Extract<RoutingMessage, { type: 'read-answer' }>;
 /** `after`: where to read, as in wire/after.ts; '' for the latest messages. */
 type RemoteRequest = Omit<ReadRequest, 'after'> & { readonly after: string | Position };
-type OnEnd = (result: ReadResult | null, now: number) => void;
+type OnEnd = (result: ReadResult, now: number) => void;
 
 interface PendingRead {
   readonly to: NodeId;
@@ -46,7 +46,7 @@ export class RemoteReads {
     const read = this.#pending.get(m.req);
     if (read?.to !== from || read.channel !== m.channel) return;
     this.#pending.delete(m.req);
-    read.onEnd(m.owner ? resultOf(m) : null, now);
+    read.onEnd(resultOf(m), now);
   }
 
   onPeerReset(peer: NodeId, now: number): void {
@@ -66,16 +66,33 @@ export class RemoteReads {
   #endWhere(matches: (read: PendingRead) => boolean, now: number): void {
     const matching = [...this.#pending].filter(([, read]) => matches(read));
     for (const [req] of matching) this.#pending.delete(req);
-    for (const [, { onEnd }] of matching) onEnd(null, now);
+    for (const [, { onEnd }] of matching) onEnd(UNREADABLE, now);
   }
 }
 
-function resultOf({ gap, entries, position, complete, isSearching }: ReadAnswer): ReadResult {
+/** The message with which the owner answers a peer's read. */
+export function answerTo({ req, channel }: { req: number; channel: string }, result: ReadResult): ReadAnswer {
+  const { gap, entries, position, complete, notYet } = result;
+  return {
+    type: 'read-answer',
+    req,
+    channel,
+    owner: notYet !== 'unreadable',
+    gap: gap && { reason: gap.reason, position: formatPosition(gap.position) },
+    entries,
+    position: formatPosition(position),
+    complete,
+    isSearching: notYet === 'searching',
+  };
+}
+
+function resultOf({ owner, gap, entries, position, complete, isSearching }: ReadAnswer): ReadResult {
+  if (!owner) return UNREADABLE;
   return {
     gap: gap && { reason: gap.reason, position: parsePosition(gap.position) },
     entries,
     position: parsePosition(position),
     complete,
-    isSearching,
+    notYet: isSearching ? 'searching' : null,
   };
 }

@@ -39,6 +39,7 @@ export class LostSlots {
   }
 
   add(slot: Slot, isPrepared: boolean, now: number): void {
+    this.giveUpIfLost(slot);
     this.#toGiveUp.set(slot, { at: now, prepared: isPrepared ? this.#parts.placement.ownerOf(slot) : undefined });
     this.#giveUpRest();
   }
@@ -53,10 +54,6 @@ export class LostSlots {
     return COST.check + COST.update * told.channels.length;
   }
 
-  giveUpAll(): void {
-    for (const slot of this.#toGiveUp.keys()) this.giveUpIfLost(slot);
-  }
-
   /** Returns whether `handOver` has something to send. */
   onPeerReset(peer: NodeId): boolean {
     for (const { told, to } of this.#handedOver) if (to === peer) this.#toHandOver.push({ told });
@@ -66,7 +63,7 @@ export class LostSlots {
 
   /** Call it when the table is stable. */
   handOver(now: number): void {
-    this.giveUpAll();
+    for (const slot of this.#toGiveUp.keys()) this.giveUpIfLost(slot);
     for (const { told, prepared } of this.#toHandOver.splice(0)) {
       const to = this.#parts.placement.ownerOf(told.slot) ?? this.#parts.self;
       if (to === prepared) continue;

@@ -108,8 +108,7 @@ export class PresenceObserver {
     const subjectsByChannel = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects]));
     for (const channel of channels) {
       const slot = this.#parts.placement.slotOf(channel);
-      this.#lost.giveUpIfLost(slot);
-      const known = this.#slots.get(slot)?.get(channel);
+      const known = this.#channelsIn(slot)?.get(channel);
       if (known !== undefined) this.#parts.views.askIfMoved(channel, now);
       const observed = known ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
@@ -123,7 +122,6 @@ export class PresenceObserver {
 
   /** From another owner of the slot, whom this node has not followed. Where their lists differ, the app may believe either. */
   onTold({ slot, channels }: Told, now: number): void {
-    this.#lost.giveUpIfLost(slot);
     for (const { channel, unconfirmed } of channels) {
       const observed = this.#find(channel) ?? this.#follow(channel, true, now);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
@@ -146,10 +144,9 @@ export class PresenceObserver {
   /** This node has taken these slots over. Returns the channels that it follows in them. */
   onServed(slots: readonly Slot[], now: number): Iterable<string> {
     for (const slot of slots) {
-      this.#lost.giveUpIfLost(slot);
+      this.#onSlotGained(slot);
       this.#served.add(slot);
       this.#takingOver.delete(slot);
-      this.#toRepair.add(slot);
     }
     this.#announceLater(slots);
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
@@ -161,11 +158,10 @@ export class PresenceObserver {
   }
 
   onTable(now: number): void {
-    this.#lost.giveUpAll();
     const before = this.#served;
     this.#served = new Set(this.#parts.channels.copies.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
-    for (const slot of this.#served) if (!before.has(slot)) this.#toRepair.add(slot);
+    for (const slot of this.#served) if (!before.has(slot)) this.#onSlotGained(slot);
     // only a node that serves a slot prepares its next owner, and the last one that did may be dead
     for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, false, now);
     // their events must not reach the app after those of the new owner
@@ -183,6 +179,12 @@ export class PresenceObserver {
 
   #isTakingOver(slot: Slot): boolean {
     return this.#owns(slot) && !this.#served.has(slot);
+  }
+
+  /** If the slot comes back, its earlier loss is settled first. */
+  #onSlotGained(slot: Slot): void {
+    this.#lost.giveUpIfLost(slot);
+    this.#toRepair.add(slot);
   }
 
   #onSlotLost(slot: Slot, now: number): void {
@@ -238,8 +240,7 @@ export class PresenceObserver {
   *renew(now: number): Generator<number, void> {
     this.#lost.expire(now);
     for (const [slot, channels] of this.#slots) {
-      for (const [channel, observed] of channels) {
-        this.#lost.giveUpIfLost(slot);
+      for (const observed of this.#channelsOf(slot)) {
         const checkedAt = this.#parts.slices.now;
         observed.unneededSince = this.#isNeeded(observed)
           ? Number.POSITIVE_INFINITY
@@ -247,7 +248,7 @@ export class PresenceObserver {
         // the next `follow`, or the reports of a short visit, may wait in the backlog
         const endsAt = this.#served.has(slot) ? observed.unneededSince : observed.followedUntil;
         if (this.#parts.backlog.handledUpTo(checkedAt) >= endsAt) {
-          channels.delete(channel);
+          channels.delete(observed.channel);
           this.#doubts.delete(observed);
           this.#parts.views.unwatch(observed);
         }
@@ -402,11 +403,18 @@ export class PresenceObserver {
   // channels
 
   #find(channel: string): ObservedChannel | undefined {
-    return this.#slots.get(this.#parts.placement.slotOf(channel))?.get(channel);
+    return this.#channelsIn(this.#parts.placement.slotOf(channel))?.get(channel);
   }
 
-  #channelsOf(slot: Slot): Iterable<ObservedChannel> {
-    return this.#slots.get(slot)?.values() ?? [];
+  /** The slot may be lost between two steps of the caller, so each channel is looked up when its turn comes. */
+  *#channelsOf(slot: Slot): Generator<ObservedChannel> {
+    for (const channel of this.#slots.get(slot)?.keys() ?? []) yield this.#channelsIn(slot)!.get(channel)!;
+  }
+
+  /** The way to all channels. A lost slot is given up first, so that no caller changes what the app knew at the time of the loss. */
+  #channelsIn(slot: Slot): Map<string, ObservedChannel> | undefined {
+    this.#lost.giveUpIfLost(slot);
+    return this.#slots.get(slot);
   }
 
   #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {

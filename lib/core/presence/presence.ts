@@ -266,10 +266,6 @@ export class ChannelPresence {
     return !this.#backlog.isEmpty;
   }
 
-  beforeTable(): void {
-    this.#rosters.beforeTable();
-  }
-
   onTable(now: number): void {
     this.#tableChangedAt = now;
     // first, because it needs the rosters of the slots that were lost
@@ -403,7 +399,7 @@ export class ChannelPresence {
       case 'told':
         return this.#observer?.onTold(m, now);
       case 'readers-ask':
-        this.#parts.feeds.hurry(m.channel, now);
+        this.#parts.feeds.hurry(m.channel);
         return this.#queries.onAsk(from, m.req, m.channel, now);
       case 'readers-answer':
         return this.#queries.onAnswer(from, m);

@@ -7,6 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
 import { COST, type Slices, type Work } from '../slices.js';
+import type { Tenure } from '../tenures.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
@@ -55,11 +56,12 @@ export interface RosterPorts {
 export class Roster {
   readonly channel: string;
   /** Nodes whose clients want to see the roster, and until when. */
-  readonly watchers = new Map<NodeId, number>();
+  readonly #watchers = new Map<NodeId, number>();
   /** Nodes that were asked for their readers and have not answered. */
-  readonly asked = new Set<NodeId>();
+  readonly #asked = new Set<NodeId>();
   /** Keys that last while their user is there need the roster until then, even if no node watches it. */
-  neededUntil = 0;
+  #neededUntil = 0;
+  readonly #tenure: Tenure;
   readonly #ports: RosterPorts;
   readonly #sources = new Map<NodeId, Source>();
   readonly #users = new Map<string, RosterUser>();
@@ -94,12 +96,38 @@ export class Roster {
   #isSettled = false;
 
   /** `settledAt`: before this time, nodes with readers may not have found this owner yet. */
-  constructor(channel: string, ports: RosterPorts, now: number, settledAt: number) {
+  constructor(channel: string, tenure: Tenure, ports: RosterPorts, now: number, settledAt: number) {
     this.channel = channel;
+    this.#tenure = tenure;
     this.#ports = ports;
     this.#gatherUntil = now + PRESENCE_TIMES.gatherMs;
     this.#settledAt = settledAt;
     this.#settledAtLatest = Math.max(settledAt, now + PRESENCE_TIMES.settleMs);
+  }
+
+  /** This node has lost the slot. The roster sends nothing more, even if the slot comes back. */
+  get hasEnded(): boolean {
+    return this.#tenure.state !== 'current';
+  }
+
+  isNeeded(now: number): boolean {
+    return !this.hasEnded && (this.#watchers.size > 0 || now < this.#neededUntil);
+  }
+
+  keepUntil(until: number): void {
+    this.#neededUntil = until;
+  }
+
+  expireWatchers(now: number): void {
+    for (const [node, until] of this.#watchers) if (now >= until) this.#watchers.delete(node);
+  }
+
+  onUnwatch(node: NodeId): void {
+    this.#watchers.delete(node);
+  }
+
+  awaitReport(node: NodeId): void {
+    this.#asked.add(node);
   }
 
   /** Nodes that report readers. */
@@ -139,7 +167,7 @@ export class Roster {
       this.#sources.set(from, { version: m.version, anonymous: source?.anonymous ?? 0, hasMore: true, replacesBefore });
     } else {
       this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
-      this.asked.delete(from);
+      this.#asked.delete(from);
       if (replacesBefore > 0) this.#ports.slices.start(this.#sweep(from, replacesBefore, (user) => this.#change(user)));
     }
     if (this.#version === '') this.sendDue(now);
@@ -148,8 +176,8 @@ export class Roster {
 
   /** The link with the node was lost or replaced, so its users may be gone. Returns whether `sendDue` must be called. */
   onNodeLost(node: NodeId, now: number): boolean {
-    this.watchers.delete(node);
-    const wasAsked = this.asked.delete(node);
+    this.#watchers.delete(node);
+    const wasAsked = this.#asked.delete(node);
     if (!this.#sources.has(node)) return wasAsked;
     const until = now + PRESENCE_TIMES.lostMs;
     this.#anonymousMin = { count: this.#anonymous(now), until };
@@ -180,17 +208,18 @@ export class Roster {
   onWatch(node: NodeId, version: string, now: number): boolean {
     // send pending changes to the other watchers first; the new one gets them with the roster
     const isPending = this.sendDue(now);
-    this.watchers.set(node, now + PRESENCE_TIMES.leaseMs);
+    this.#watchers.set(node, now + PRESENCE_TIMES.leaseMs);
     if (this.#version !== '' && version !== this.#version) this.#sendRoster([node]);
     return isPending;
   }
 
   /** Sends changes that are due. Returns true if it must be called again later. */
   sendDue(calledAt: number): boolean {
+    if (this.hasEnded) return false;
     const now = this.#ports.handledUpTo(calledAt);
     this.#endLost(now);
-    if (this.#version === '' && this.asked.size > 0 && now < this.#gatherUntil) return true;
-    const isTime = now >= (this.asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
+    if (this.#version === '' && this.#asked.size > 0 && now < this.#gatherUntil) return true;
+    const isTime = now >= (this.#asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
     const hasSettled = isTime && (this.#isSettled || (!this.#awaitsParts && now >= this.#ports.streamsComeUntil()));
     if (this.#version === '' || hasSettled !== this.#isSettled) {
       this.#isSettled = hasSettled;
@@ -220,7 +249,7 @@ export class Roster {
     if (!rosterUser?.reports.some(({ node }) => node === from)) return;
     rosterUser.reports = withoutNode(rosterUser.reports, from);
     this.#change(user);
-    if (this.neededUntil === 0 || rosterUser.reports.length > 0) return;
+    if (this.#neededUntil === 0 || rosterUser.reports.length > 0) return;
     this.#left = (this.#left ?? new Set<string>()).add(user);
     if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
   }
@@ -289,7 +318,7 @@ export class Roster {
     const changes = isListed ? { users, left } : { users: [], left: [] };
     const counts = { count: this.#shownUsers, anonymous: this.#shownAnonymous };
     const message = { type: 'roster-changed', channel: this.channel, after, version: this.#version } as const;
-    for (const node of this.watchers.keys()) this.#ports.send(node, { ...message, ...changes, ...counts });
+    for (const node of this.#watchers.keys()) this.#ports.send(node, { ...message, ...changes, ...counts });
   }
 
   /** Sends the whole roster to all watchers. */
@@ -299,7 +328,7 @@ export class Roster {
     this.#shownAnonymous = this.#anonymous(now);
     this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
     this.#version = this.#ports.newVersion();
-    this.#sendRoster(this.watchers.keys());
+    this.#sendRoster(this.#watchers.keys());
   }
 
   #sendRoster(nodes: Iterable<NodeId>): void {

@@ -3,7 +3,8 @@ import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
 import { FEED_TIMES } from '../feed/times.js';
 import { renewInSteps } from '../renewals.js';
-import { COST, COST_PER_SHARE } from '../slices.js';
+import { COST } from '../slices.js';
+import { Tenures } from '../tenures.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
 import { Roster, type RosterPorts, type RosterReport } from './roster.js';
@@ -23,9 +24,7 @@ export class Rosters {
   #movedAt = Number.NEGATIVE_INFINITY;
   #tableAt = Number.NEGATIVE_INFINITY;
   #streamsComeUntil = Number.NEGATIVE_INFINITY;
-  /** The table has changed since the rosters of lost slots were last looked for. */
-  #mayHaveLost = false;
-  readonly #deleteLost: (budget: number) => void;
+  readonly #tenures = new Tenures();
 
   constructor(parts: PresenceParts) {
     this.#parts = parts;
@@ -36,7 +35,6 @@ export class Rosters {
       send: parts.send,
       slices: parts.slices,
     };
-    this.#deleteLost = parts.slices.job(() => this.#deleteLostInSteps());
     this.#versionPrefix = parts.ports.random.name(6);
   }
 
@@ -51,30 +49,30 @@ export class Rosters {
   onWatch(from: NodeId, { channel, version }: WatchedChannel, now: number): void {
     // if this node does not own the channel, the sender will ask the owner later
     if (!this.#parts.channels.serves(this.#parts.placement.slotOf(channel))) return;
-    const roster = this.#rosters.get(channel) ?? this.#create(channel, now);
+    const roster = this.#find(channel) ?? this.#create(channel, now);
     if (roster.onWatch(from, version, now)) this.#pending.add(roster);
   }
 
   isReported(channel: string, subject: string): boolean {
-    return this.#rosters.get(channel)?.isReported(subject) ?? false;
+    return this.#find(channel)?.isReported(subject) ?? false;
   }
 
   presenceOf(channel: string, user: string, now: number): UserPresence {
-    let roster = this.#rosters.get(channel);
+    let roster = this.#find(channel);
     if (roster === undefined) {
       roster = this.#create(channel, now);
       this.#pending.add(roster);
     }
-    roster.neededUntil = now + PRESENCE_TIMES.leaseMs;
+    roster.keepUntil(now + PRESENCE_TIMES.leaseMs);
     return roster.presenceOf(user);
   }
 
   onUnwatch(from: NodeId, channel: string): void {
-    this.#rosters.get(channel)?.watchers.delete(from);
+    this.#find(channel)?.onUnwatch(from);
   }
 
   onReport(from: NodeId, m: RosterReport, now: number): void {
-    const roster = this.#rosters.get(m.channel);
+    const roster = this.#find(m.channel);
     if (roster === undefined) return;
     // changes are sent rarely while the backlog is behind, so the start and the end of a visit would cancel out
     const isBehind = this.#parts.backlog.handledUpTo(now) < now - PRESENCE_TIMES.changesMs;
@@ -85,7 +83,7 @@ export class Rosters {
 
   /** The node now has readers of the channel. Its last report may be from an earlier link, and about to be dropped. */
   onInterest(from: NodeId, channel: string): void {
-    const roster = this.#rosters.get(channel);
+    const roster = this.#find(channel);
     if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
   }
 
@@ -106,25 +104,11 @@ export class Rosters {
     this.#movedAt = now;
   }
 
-  /** A lost slot may come back with the next table, and its old rosters must be gone by then. */
-  beforeTable(): void {
-    this.#deleteLost(Number.POSITIVE_INFINITY);
-  }
-
+  /** The rosters of lost slots end here, and `renew` frees their memory. */
   onTable(now: number): void {
     this.#tableAt = now;
     this.#movedAt = now;
-    this.#mayHaveLost = true;
-    this.#deleteLost(COST_PER_SHARE);
-  }
-
-  *#deleteLostInSteps(): Generator<number, void> {
-    if (!this.#mayHaveLost) return;
-    this.#mayHaveLost = false;
-    yield* visitInSteps(this.#rosters, (roster) => {
-      if (!this.#parts.channels.serves(this.#parts.placement.slotOf(roster.channel))) this.#delete(roster);
-      return COST.check;
-    });
+    this.#tenures.end('moved', (slot) => !this.#parts.channels.serves(slot));
   }
 
   sendDue(now: number): Iterable<number, void> {
@@ -142,8 +126,8 @@ export class Rosters {
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: COST.update,
       visit: (roster, add) => {
-        for (const [node, until] of roster.watchers) if (handledAt >= until) roster.watchers.delete(node);
-        if (roster.watchers.size === 0 && now >= roster.neededUntil) return this.#delete(roster);
+        roster.expireWatchers(handledAt);
+        if (!roster.isNeeded(now)) return this.#delete(roster);
         for (const node of new Set([...this.#nodesReading(roster.channel), ...roster.reporting]))
           add(node, { channel: roster.channel, version: roster.reportVersionOf(node) });
       },
@@ -151,8 +135,15 @@ export class Rosters {
     });
   }
 
+  #find(channel: string): Roster | undefined {
+    const roster = this.#rosters.get(channel);
+    return roster?.hasEnded ? undefined : roster;
+  }
+
   #create(channel: string, now: number): Roster {
-    const roster = new Roster(channel, this.#rosterPorts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
+    const { placement, self } = this.#parts;
+    const tenure = this.#tenures.of(placement.slotOf(channel), self);
+    const roster = new Roster(channel, tenure, this.#rosterPorts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
     this.#rosters.set(channel, roster);
     this.#ask(roster, this.#nodesReading(channel));
     return roster;
@@ -170,7 +161,7 @@ export class Rosters {
   #ask(roster: Roster, nodes: readonly NodeId[], { wantsComplete = false } = {}): void {
     const { channel } = roster;
     for (const node of nodes) {
-      roster.asked.add(node);
+      roster.awaitReport(node);
       this.#parts.send(node, {
         type: 'track',
         items: [{ channel, version: wantsComplete ? 0 : roster.reportVersionOf(node) }],

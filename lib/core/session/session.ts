@@ -56,8 +56,8 @@ export interface SessionHost {
 export class SessionReader extends FeedReader {
   readonly session: Session;
 
-  constructor(session: Session, channel: string, after: StartWord | Position) {
-    super(channel, after);
+  constructor(session: Session, channel: string, after: StartWord | Position, now: number) {
+    super(channel, after, now);
     this.session = session;
   }
 
@@ -298,7 +298,7 @@ export class Session {
     const isFirst = this.homeChannel === '';
     if (isFirst && !this.#sessions.place(this, channel, true)) return;
     this.#endSubscription(channel);
-    const reader = new SessionReader(this, channel, start);
+    const reader = new SessionReader(this, channel, start, now);
     if (this.user !== '' && channel === `@${this.user}`) {
       this.#ownReader = reader;
     } else {
@@ -310,7 +310,7 @@ export class Session {
       }
       this.#readers.set(channel, reader);
     }
-    this.#parts.feeds.attach(reader, now);
+    this.#parts.feeds.attach(reader);
     this.#parts.presence.attach(reader, now);
     if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
   }
@@ -348,10 +348,10 @@ export class Session {
     if (reader === undefined) return;
     this.#parts.feeds.deliverWaiting(reader);
     // the client counts on an answer to each `subscribe`, even if its subscription never started
-    if (!reader.hasStarted) reader.onStart(formatPosition(EMPTY_POSITION), false, false);
-    if (reader.pendingRead > 0) this.sink.charge?.(ABANDONED_READ_COST);
+    reader.confirmStart(EMPTY_POSITION, false, false);
     this.#parts.presence.detach(reader);
-    this.#parts.feeds.detach(reader);
+    const wasReading = this.#parts.feeds.detach(reader);
+    if (wasReading) this.sink.charge?.(ABANDONED_READ_COST);
     if (reader === this.#ownReader) this.#ownReader = null;
     else this.#readers?.delete(channel);
   }

@@ -238,8 +238,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
   {
     name: 'a message that two owners stored reaches a reader twice',
     edit: {
-      file: 'core/feed/feeds',
-      find: 'if (feed.mayHaveDuplicates && ',
+      file: 'core/feed/feed',
+      find: 'if (this.#mayHaveDuplicates && ',
       replace: 'if (false && ',
     },
     scenarios: ['node-changes-side'],
