@@ -1,8 +1,11 @@
-/** For readers that the app cannot wait for. `now` only begins when a channel's owner learns of the reader, after its node has joined. */
+/**
+ * Finds where to start a subscription that the app cannot wait for. `after: 'now'` would miss messages, because it only
+ * takes effect once this node has joined and the channel's owner has learned of the subscription.
+ */
 import type { HalodError, Node } from '../index.js';
 import { privateName } from './private-name.js';
 
-/** Its messages only tell the time by the cluster's clock, which may be far from this machine's. */
+/** A message to this channel is published only to read the cluster's clock, which may be far from this machine's. */
 const CLOCK = privateName('adapters#clock');
 const FAILURES_MAX = 3;
 
@@ -11,8 +14,8 @@ export function isJoining({ state }: Node): boolean {
 }
 
 /**
- * A start that includes all messages from the moment of this call, and perhaps those of a round trip before. It is `now` if the
- * cluster cannot say.
+ * Returns a value for `after` that includes all messages from the moment of this call, and perhaps those of one round
+ * trip earlier. Falls back to `now` if the cluster does not answer.
  */
 export async function positionNow(node: Node, channel: string): Promise<string> {
   const calledAt = performance.now();
@@ -23,13 +26,15 @@ export async function positionNow(node: Node, channel: string): Promise<string> 
       if (tick === undefined) return 'now';
       return await positionAt(node, channel, tick.time - Math.ceil(performance.now() - calledAt));
     } catch (error) {
-      // after `starting` the call has waited for ten seconds, and the node may wait much longer for its seeds
+      // `starting` is not a failure while the node joins: the call gives up after ten seconds, but seeds may take much
+      // longer
       if ((error as HalodError).code !== 'starting' || !isJoining(node)) failures++;
     }
   }
   return 'now';
 }
 
+/** The position of the last message before `time`, or `start` if there is none. */
 async function positionAt(node: Node, channel: string, time: number): Promise<string> {
   for (let { messages } = await node.history(channel); messages.length > 0; ) {
     const earlier = messages.findLast((message) => message.time < time);

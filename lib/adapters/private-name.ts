@@ -1,9 +1,9 @@
-/** The channels of adapters. Their names come from namespaces, triggers and documents, which may be any text. */
+/** Names the channels of adapters after namespaces, triggers and documents, whose own names may be any text. */
 import { createHash } from 'node:crypto';
 
 const CHANNEL_BYTES_MAX = 255;
 const NOT_IN_CHANNELS = /[\p{Control}\p{Surrogate}]/gu;
-/** A UTF-16 unit takes at most three bytes, so this many leave room for the digest. */
+/** A UTF-16 unit takes at most three bytes of UTF-8, so a prefix of this length leaves room for the digest. */
 const PREFIX_LENGTH = 64;
 
 /**

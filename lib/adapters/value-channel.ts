@@ -27,7 +27,7 @@ type Part = readonly [id: string, index: number, count: number, bytes: Uint8Arra
 
 type PublishOptions = NonNullable<Parameters<Node['publish']>[2]>;
 
-/** Values that are sent to the same readers in one turn. */
+/** Values that are sent to the same destination in one turn. */
 interface Batch {
   readonly values: Uint8Array[];
   bytes: number;
@@ -43,7 +43,7 @@ interface IncompleteValue {
 
 export interface Received<T> {
   readonly value: T;
-  /** Unlike the position, it is the same for all readers. */
+  /** Identifies the value. Unlike the position, it is the same for all readers. */
   readonly id: string;
   /** Reading from here continues after this value: a position in the channel, or between two values of one message. */
   readonly position: string;
@@ -52,7 +52,7 @@ export interface Received<T> {
 export interface ListenOptions {
   /** `now`, `start`, or a position of a message. */
   readonly after?: string;
-  /** Called where values are missing because they are no longer kept. By default the node emits a warning. */
+  /** Called if values were missed and are no longer kept. By default the node emits a warning. */
   readonly onGap?: () => void;
 }
 
@@ -82,7 +82,7 @@ export class ValueChannel<T> {
     {
       after = 'now',
       onGap = () => {
-        // a listener from `start` has not missed what was gone before
+        // with `after: 'start'`, a gap before the first message is expected
         if (after !== 'start' || this.#newestReceivedId !== '')
           this.warn('this server has missed messages that are no longer kept');
       },
@@ -130,7 +130,7 @@ export class ValueChannel<T> {
     await this.#addToBatch(encode(value), options, options);
   }
 
-  /** Sends a value to the listeners on these nodes. Where a node or the link to it fails, the value is lost. */
+  /** Sends a value to the listeners on these nodes. If a node or the link to it fails, that node misses the value. */
   sendToNodes(value: T, nodes: Iterable<string>): void {
     const bytes = encode(value);
     for (const toNode of nodes) void this.#addToBatch(bytes, toNode, { keep: false, toNode }).catch(() => undefined);
@@ -139,7 +139,7 @@ export class ValueChannel<T> {
   /** Resolves once the nodes have received what `sendToNodes` has sent so far, or cannot be asked. */
   async untilNodesReceived(): Promise<void> {
     await Promise.allSettled(Array.from(this.#batches.values(), ({ sent }) => sent));
-    // every node answers this query, whatever its release and its app, and gets it over the same link as the values
+    // a presence query is a barrier: it follows the values over the same links, and nodes of every release answer it
     await this.#node.presence(this.#channel).catch(() => undefined);
   }
 
@@ -158,33 +158,33 @@ export class ValueChannel<T> {
   }
 
   /**
-   * Returns all values after a position that the listener had received before this call, and perhaps some that it receives
-   * meanwhile. Null if some values are no longer kept.
+   * Returns the values after `position`, at least up to the newest one that the listener had received before this call.
+   * Returns null if some of them are no longer kept.
    */
   async valuesAfter(position: string): Promise<Received<T>[] | null> {
     const [start = '', id, index] = position.split('#');
     const found: Received<T>[] = [];
-    /** By the id of a message: the length of `found` after it. */
+    /** For each message id, the length of `found` once that message was added. */
     const lengths = new Map<string, number>();
     const assembler = new Assembler<T>();
     assembler.startAt(start);
     // a position with an id is between two values of the message with that id
-    let isFound = id === undefined;
+    let isPastPosition = id === undefined;
     for (let after = start, last: WireMessage | undefined; ; ) {
       const { messages, gap, position: next } = await this.#node.history(this.#channel, { after, limit: HISTORY_PAGE });
       if (gap) return null;
       for (const message of messages) {
         const values = assembler.add(message);
-        const containsPosition = !isFound && message.id.startsWith(id!);
+        const containsPosition = !isPastPosition && message.id.startsWith(id!);
         found.push(...(containsPosition ? values.slice(Number(index) + 1) : values));
-        isFound ||= containsPosition;
+        isPastPosition ||= containsPosition;
         lengths.set(message.id, found.length);
       }
       last = messages.at(-1) ?? last;
       if (messages.length === 0) await this.#untilReceived(last);
-      // do not wait for an empty page, because others may publish all the time
+      // stop at the listener's newest message, because an empty page may never come while others keep publishing
       const length = last === undefined ? 0 : lengths.get(this.#newestReceivedId);
-      if (length !== undefined) return assembler.lacksFirstPart || !isFound ? null : found.slice(0, length);
+      if (length !== undefined) return assembler.lacksFirstPart || !isPastPosition ? null : found.slice(0, length);
       after = next;
     }
   }
@@ -274,14 +274,17 @@ class Assembler<T> {
 }
 
 /** Whether the text has half of a surrogate pair, which UTF-8, and so `encode`, turns into U+FFFD. */
-export function hasHalfPair(text: string): boolean {
+export function hasLoneSurrogate(text: string): boolean {
   // Node has this method since version 20, but the types of ES2023 lack it
   return !(text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }
 
 const packrWithoutToJson = new Packr({ useToJSON: false });
 
-/** `pack` calls a value's `toJSON`, and throws if a client has sent one that is not a function. Then that is packed as data. */
+/**
+ * `pack` calls a value's `toJSON`, and throws if a client sent a `toJSON` that is not a function. Such a field is
+ * packed as data.
+ */
 export function encode(value: unknown): Uint8Array {
   try {
     return pack(value);

@@ -1,4 +1,4 @@
-/** Reports what an adapter could not do, where no caller waits for the result. */
+/** Reports failures of an adapter that no caller is waiting to catch. */
 import type { Node } from '../index.js';
 
 /** After this many different warnings, each may be repeated. */

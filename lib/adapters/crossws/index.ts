@@ -6,7 +6,7 @@ import type { SyncAdapter, SyncMessage } from 'crossws/sync';
 import { HalodError, type Node } from '../../index.js';
 import { positionNow } from '../position-now.js';
 import { privateName } from '../private-name.js';
-import { hasHalfPair, ValueChannel } from '../value-channel.js';
+import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
 
 export interface SyncOptions {
   /** Servers with the same channel reach each other. Default: crossws */
@@ -21,7 +21,7 @@ export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}
     let isClosed = false;
     return {
       async subscribe(deliver) {
-        // crossws lets peers in without waiting for this, so they get later what is published meanwhile
+        // crossws admits peers without waiting for this, so start early enough to deliver what is published meanwhile
         const after = await positionNow(node, privateName(channel));
         if (isClosed) return;
         const onValue = ([from, message]: Sent): void => {
@@ -31,8 +31,8 @@ export function createSync(node: Node, { channel = 'crossws' }: SyncOptions = {}
         await messages.listen(onValue, { after });
       },
       async publish(message) {
-        // other servers would get another name, and so deliver the message to the wrong peers
-        if (hasHalfPair(`${message.namespace} ${message.topic}`))
+        // UTF-8 would change the name, so other servers would deliver the message to the wrong peers
+        if (hasLoneSurrogate(`${message.namespace} ${message.topic}`))
           throw new HalodError('bad-request', 'a topic or namespace must not contain half of a surrogate pair');
         await messages.send([id, message]);
       },

@@ -13,7 +13,7 @@ import { warn } from '../warn.js';
 export type TriggerOptions = NonNullable<Parameters<Node['subscribe']>[1]>;
 
 export interface ListenerOptions extends TriggerOptions {
-  /** Called where payloads are missing because they are no longer kept, and if the subscription fails. Default: a warning. */
+  /** Called if payloads were missed and are no longer kept, or if the subscription fails. Default: emits a warning. */
   readonly onError?: (error: Error) => void;
 }
 
@@ -42,11 +42,11 @@ export class ChannelPubSub extends PubSubEngine {
     onPayload: (payload: T) => void,
     { onError = ({ message }) => warn(this.#node, message), ...start }: ListenerOptions = {},
   ): Promise<number> {
-    // GraphQL does not tell a client when its subscription is active
+    // a GraphQL client cannot wait until its subscription is active, so include what is published while the node joins
     if (isJoining(this.#node) && !start.last && (start.after ?? 'now') === 'now')
       start = { after: await positionNow(this.#node, channelOf(trigger)) };
     const subscription = this.#node.subscribe(channelOf(trigger), start);
-    // a subscriber that asks for the newest payloads, or for all that are kept, does not miss the ones before them
+    // with `last` or `after: 'start'`, a gap before the first payload is expected, and is not an error
     let hasBegun = !start.last && start.after !== 'start';
     subscription.on('message', ({ data }) => {
       hasBegun = true;
@@ -67,7 +67,7 @@ export class ChannelPubSub extends PubSubEngine {
     this.#subscriptions.delete(id);
   }
 
-  /** Where payloads are missing, the iterator throws, so the client gets an error and can query the current state. */
+  /** If payloads were missed, the iterator throws, so the client gets an error and can query the current state. */
   override asyncIterableIterator<T>(
     triggers: string | readonly string[],
     options: TriggerOptions = {},

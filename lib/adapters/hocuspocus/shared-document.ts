@@ -1,7 +1,7 @@
 /**
- * A document that is open on one server. Through a channel, all servers get its updates in the same order, and between them
- * messages that say when a server stored the document. So a server that loads the document knows which updates are not in
- * storage yet, even if the server that made them is gone.
+ * A document that is open on one server. All servers get its updates in the same order through a channel, which also
+ * records when a server stored the document. So a server that loads the document knows which updates are not in storage
+ * yet, even if the server that made them is gone.
  */
 import { EventEmitter, once } from 'node:events';
 import type { Document } from '@hocuspocus/server';
@@ -22,10 +22,13 @@ interface DocumentMessage {
 
 /** Hocuspocus does not store changes with the source `redis`, because the server where they were made stores them. */
 const FROM_OTHERS = { source: 'redis' } as const;
-/** Hocuspocus stores changes with the source `local`: those that may not be in storage yet, and whose server may be gone. */
+/**
+ * Hocuspocus does store changes with the source `local`. Used for updates that a server which is gone may not have
+ * stored.
+ */
 const RECOVERED = { source: 'local' } as const;
 /** How long to wait for another server to store the document, or for this server's own announcement. */
-const STORE_MS_MAX = 10_000;
+const WAIT_MS_MAX = 10_000;
 
 /** Whether a change came through the channel, and so need not be sent there. */
 export function isFromOthers(origin: unknown): boolean {
@@ -40,7 +43,10 @@ export class SharedDocument {
   /** Updates that arrived before the document was loaded; null once it is. The first `#storedCount` of them are in storage. */
   #early: Uint8Array[] | null = [];
   #storedCount = 0;
-  /** Servers that store the document or wait to do so, in order, with the length of `#early` when each announced it. */
+  /**
+   * The servers that are storing the document or waiting to, in order. `earlyCount`: the length of `#early` at their
+   * announcement.
+   */
   readonly #storing = new Map<string, { readonly since: number; readonly earlyCount: number }>();
   #hasFailedToSend = false;
 
@@ -87,11 +93,11 @@ export class SharedDocument {
 
   /** Resolves once no other server is storing the document, and this one has all earlier updates. */
   async beforeStore(): Promise<void> {
-    // if this server reaches no other one, it stores the document as it is
+    // if the announcement fails, store the document without waiting for other servers
     await this.#announce('storing').catch(() => this.#storing.clear());
     for (const [server, announced] of this.#storing) {
       if (server === this.#id) return;
-      const signal = AbortSignal.timeout(Math.max(0, announced.since + STORE_MS_MAX - Date.now()));
+      const signal = AbortSignal.timeout(Math.max(0, announced.since + WAIT_MS_MAX - Date.now()));
       // a server that has finished may already be waiting again, behind this one
       while (this.#storing.get(server) === announced)
         await once(this.#steps, 'stored', { signal }).catch(() => this.#storing.delete(server));
@@ -112,7 +118,7 @@ export class SharedDocument {
 
   /** Announces a step and waits until this server receives it too, which means that all earlier messages have arrived. */
   async #announce(step: 'loading' | 'storing'): Promise<void> {
-    const isReceived = once(this.#steps, step, { signal: AbortSignal.timeout(STORE_MS_MAX) });
+    const isReceived = once(this.#steps, step, { signal: AbortSignal.timeout(WAIT_MS_MAX) });
     await Promise.all([isReceived, this.#channel.send([this.#id, { step }])]);
   }
 

@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { HalodError, History, Node } from '../../index.js';
 import { privateName } from '../private-name.js';
-import { hasHalfPair, ValueChannel } from '../value-channel.js';
+import { hasLoneSurrogate, ValueChannel } from '../value-channel.js';
 
 /** The part of a Redis client that the package `resumable-stream` uses. */
 export interface StreamPublisher {
@@ -43,8 +43,9 @@ export class NodePublisher implements StreamPublisher {
 
   async publish(channel: string, message: string): Promise<void> {
     const values = new ValueChannel<unknown>(this.#node, channel);
-    // a chunk may end within an emoji; its JSON keeps that half, and subscribers of earlier releases ignore it
-    const exact = hasHalfPair(message) ? [{ json: JSON.stringify(message) }] : [];
+    // a chunk may end in the middle of an emoji, which only its JSON preserves; subscribers of earlier releases ignore
+    // the JSON
+    const exact = hasLoneSurrogate(message) ? [{ json: JSON.stringify(message) }] : [];
     await Promise.all([...exact, message].map((value) => values.send(value)));
   }
 
@@ -58,7 +59,8 @@ export class NodePublisher implements StreamPublisher {
   }
 
   async incr(key: string): Promise<number> {
-    // the value of a finished stream is not a number; check before the change too, or repeated calls would fill its history
+    // throws for a finished stream, whose value is not a number; without this early check, repeated calls would fill
+    // its history
     numberOf(await this.#valueAt(key));
     return numberOf(await this.#valueAt(key, await this.#change(key, { add: 1 })));
   }
@@ -67,7 +69,10 @@ export class NodePublisher implements StreamPublisher {
     return (await this.#node.publish(privateName(key), change)).id;
   }
 
-  /** Tries again like `node.publish`, because the package reads values in timers, where a rejection would end the process. */
+  /**
+   * Retries as `node.publish` does, because the package reads values in timers, where a rejection would end the
+   * process.
+   */
   async #changesOf(key: string): Promise<History> {
     for (const giveUpAt = performance.now() + RETRY_FOR_MS; ; await delay(RETRY_DELAY_MS)) {
       try {

@@ -30,7 +30,7 @@ export class NodeSubscriber implements StreamSubscriber {
     const deliver = (message: string): void => void callAsync(message).catch((error) => channel.warn(String(error)));
     let exact: string | undefined;
     const onValue = (value: unknown): void => {
-      // the publisher sends the JSON of a text first if the text itself does not arrive unchanged
+      // if UTF-8 would change a text, the publisher sends its JSON just before it
       const { json } = Object(value) as { json?: unknown };
       if (typeof value === 'string') deliver(exact ?? value);
       exact = typeof json === 'string' ? String(JSON.parse(json)) : undefined;

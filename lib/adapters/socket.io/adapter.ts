@@ -16,7 +16,7 @@ import {
 } from 'socket.io-adapter';
 import type { Node } from '../../index.js';
 import { encode, type Received, ValueChannel } from '../value-channel.js';
-import { Admission, type Entrance } from './admission.js';
+import { Admission, type MiddlewareRunner } from './admission.js';
 import { ClientCounts } from './client-counts.js';
 import { EmptyRooms, type RoomNote } from './empty-rooms.js';
 import { broadcastLocally } from './local-broadcast.js';
@@ -33,7 +33,7 @@ export interface AdapterOptions extends ClusterAdapterOptions {
 interface Namespace {
   readonly name: string;
   readonly server: {
-    /** Before Socket.IO 4.6 it is still missing while the main namespace is created. */
+    /** Before Socket.IO 4.6, this is not yet set when the main namespace is created. */
     readonly opts?: {
       readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number };
       readonly parser?: unknown;
@@ -56,7 +56,10 @@ interface RoomsMessage {
   readonly note: RoomNote;
 }
 
-/** A heartbeat that a new server sends straight to all nodes. Their servers answer in the same way. */
+/**
+ * A heartbeat that a new server sends straight to all nodes. The servers on those nodes answer with one that has
+ * `isNew: false`.
+ */
 interface Introduction {
   readonly uid: string;
   readonly nsp: string;
@@ -81,19 +84,22 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   readonly #channel: ValueChannel<Message>;
   readonly #servers: Servers;
   readonly #admission: Admission;
-  /** What this server has sent before it has its id and receives messages; null from then on. */
+  /** Sends that wait until this server has its id and receives messages; null from then on. */
   #waiting: (() => void)[] | null = [];
   #closing: Promise<void> | null = null;
-  /** Settles when the message that this server closes is stored. */
-  #farewell: Promise<unknown> = Promise.resolve();
+  /** Settles once this server's `ADAPTER_CLOSE` message is stored. */
+  #closeSent: Promise<unknown> = Promise.resolve();
   readonly #clientCounts = new ClientCounts();
-  /** Knows which servers need not get an event. Only used without connection state recovery. */
+  /** Tracks which servers have no client in a room. Only used without connection state recovery. */
   readonly #emptyRooms = new EmptyRooms((server, note) => {
     this.#channel.sendToNodes({ uid: this.uid, type: 'rooms', note: portable(note) }, [nodeOf(server)]);
   });
   /** Stores the sessions of clients for connection state recovery; null without it. */
   readonly #sessions: SavedSessions | null;
-  /** Sockets whose rooms changed in this turn. Each session is saved only once, at the end of the turn. */
+  /**
+   * The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only
+   * once.
+   */
   readonly #unsaved = new Map<string, Promise<void>>();
   /** The events that arrive while a client reconnects, by socket id. */
   readonly #buffers = new Map<string, ReconnectBuffer<Received<Broadcast>>>();
@@ -104,7 +110,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#channel = new ValueChannel(node, channel);
     const recovery = this.nsp.server.opts?.connectionStateRecovery;
     this.#sessions = recovery === undefined ? null : new SavedSessions(node, name, recovery.maxDisconnectionDuration);
-    this.#admission = new Admission(namespace as Entrance);
+    this.#admission = new Admission(namespace as MiddlewareRunner);
     this.on('create-room', (room: string) => this.#emptyRooms.onFirstClient(room));
     this.#servers = new Servers(node, channel, {
       listed: () => this.#listed.keys(),
@@ -113,8 +119,8 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       onStopped: () => void this.close(),
     });
     const onGap = (): void => this.#onGap();
-    // if listening fails, the channel emits a warning, and this server can still send
     const start = (): void => this.#start();
+    // start even if listening fails: the channel then emits a warning, and this server can still send
     this.#channel.listen((...message) => this.#onMessage(...message), { onGap }).then(start, start);
   }
 
@@ -130,12 +136,15 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     for (const send of waiting) send();
   }
 
-  /** The stored greeting may take much longer, because its channel moves when a node joins. */
+  /**
+   * Bypasses the channel's owner, because the stored `INITIAL_HEARTBEAT` may be delayed: channels move when a node
+   * joins.
+   */
   #introduce(nodes: Iterable<string>, isNew: boolean): void {
     this.#channel.sendToNodes({ uid: this.uid, nsp: this.nsp.name, type: MessageType.HEARTBEAT, isNew }, nodes);
   }
 
-  /** The constructor starts the adapter, because Socket.IO only calls this method since version 4.8.2. */
+  /** Does nothing: the constructor starts the adapter, because Socket.IO before 4.8.2 does not call this method. */
   override init(): void {}
 
   /** Resolves once all events so far are sent. */
@@ -148,7 +157,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     super.close();
     this.#servers.close();
     this.#admission.open();
-    await Promise.race([this.#farewell.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
+    await Promise.race([this.#closeSent.catch(() => undefined), delay(CLOSE_MS_MAX, null, { ref: false })]);
     if (this.#waiting !== null) this.#channel.warn('closed before the node served, so no event reached other servers');
     this.#channel.close();
   }
@@ -158,7 +167,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     if (opts.flags.local) return this.#deliverHere(packet, opts);
     const message = { type: MessageType.BROADCAST, data: { packet, opts } } as const;
     if (this.#sessions === null) {
-      // `publish` would postpone the heartbeat, and servers that do not get this event would take this one for dead
+      // `publish` would postpone the heartbeat, so servers that do not get this event would consider this server dead
       this.publishAndReturnOffset(message).catch(() => undefined);
       if (this.#hasClientIn(opts.rooms)) this.#deliverHere(packet, opts);
       return;
@@ -172,7 +181,10 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     }
   }
 
-  /** `fetchSockets` and broadcasts with acknowledgements wait for this too. */
+  /**
+   * Waits until the other servers are known. `fetchSockets` and broadcasts with acknowledgements call this, so they
+   * wait too.
+   */
   override async serverCount(): Promise<number> {
     await this.#servers.known;
     return super.serverCount();
@@ -202,7 +214,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       this.#clientCounts.expect(message.data.requestId, servers, message.data.opts.flags?.timeout);
     }
     const sent = this.#send(message);
-    if (message.type === MessageType.ADAPTER_CLOSE) this.#farewell = sent;
+    if (message.type === MessageType.ADAPTER_CLOSE) this.#closeSent = sent;
     return sent;
   }
 
@@ -242,7 +254,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   #route(message: ClusterMessage, isServer: boolean): Promise<void> | void {
     message.uid = isServer ? this.uid : NOT_A_SERVER;
     if (this.#sessions !== null) return this.#channel.send(message, { keep: mustBeKept(message) });
-    // stored, so that none is lost: events are only sent to servers whose heartbeats arrive
+    // heartbeats are stored so that none is lost, because events are only sent to servers whose heartbeats arrive
     if (isHeartbeatOrClose(message)) return this.#channel.send(message);
     this.#channel.sendToNodes(message, this.#nodesFor(message));
   }
@@ -279,7 +291,9 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#buffers.delete(id);
   }
 
-  /** With state recovery, `await socket.leave(room)` ends once a recovered session can no longer contain the room. */
+  /**
+   * With state recovery, `await socket.leave(room)` resolves once a recovered session can no longer contain the room.
+   */
   override del(id: string, room: string): Promise<void> | void {
     super.del(id, room);
     return this.#saveSession(id);
@@ -290,11 +304,11 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   override async restoreSession(pid: string, offset: string): Promise<RestoredSession> {
-    // a recovered client may skip the middleware
+    // a recovered client may skip the middleware, where new clients wait for admission
     await this.#admission.opened();
     const session = await this.#sessions?.take(pid).catch(() => undefined);
     if (session === undefined) return null as unknown as RestoredSession;
-    // wait for events that the client may already have but this server has yet to receive, so that it does not send them again
+    // the client may have events that this server has not received yet; catch up first, or it would get them twice
     const isCaughtUp = await this.#channel.untilCaughtUp().then(
       () => true,
       () => false,
@@ -327,7 +341,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   async #saveAtEndOfTurn(id: string): Promise<void> {
-    // only then does the namespace have the socket and its data
+    // the namespace does not have the socket and its data any earlier
     await new Promise(setImmediate);
     this.#unsaved.delete(id);
     const socket = this.nsp.sockets.get(id);
@@ -342,7 +356,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     return (this as unknown as { readonly nodesMap: ReadonlyMap<string, unknown> }).nodesMap;
   }
 
-  /** Requests stop waiting for the server. */
+  /** Treats a server as closed, so that pending requests stop waiting for it. */
   #remove(uid: string): void {
     const nsp = this.nsp.name;
     this.onMessage({ uid, nsp, type: MessageType.ADAPTER_CLOSE });
@@ -350,7 +364,10 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       this.onResponse({ uid, nsp, type: MessageType.BROADCAST_CLIENT_COUNT, data: { requestId, clientCount: 0 } });
   }
 
-  /** The nodes of all other servers, except those without a client in the message's rooms (no rooms: all clients). */
+  /**
+   * The nodes of all other servers, except those with no client in the message's rooms. A message without rooms goes to
+   * all.
+   */
   #nodesFor(message: ClusterMessage): Set<string> {
     const rooms = isPlainBroadcast(message) ? message.data.opts.rooms : [];
     const nodes = this.#servers.nodesOfUnlisted();
@@ -360,7 +377,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     return nodes;
   }
 
-  #onMessage(message: Message, offset: string, _: number, id: string): void {
+  #onMessage(message: Message, offset: string, _time: number, id: string): void {
     // the first messages may arrive before `listen` has resolved, and answers to them need the final id
     this.#start();
     const { uid: sender } = message;
@@ -438,7 +455,10 @@ function mustBeKept(message: ClusterMessage): boolean {
   return message.type !== MessageType.BROADCAST || message.data.opts.flags?.volatile !== true;
 }
 
-/** A broadcast that asks for no acknowledgements. If it did, all servers would have to answer, even without clients for it. */
+/**
+ * A broadcast that asks for no acknowledgements. Other broadcasts need an answer from every server, even one without
+ * recipients.
+ */
 function isPlainBroadcast(message: ClusterMessage): message is Broadcast {
   return message.type === MessageType.BROADCAST && message.data.requestId === undefined;
 }

@@ -1,13 +1,13 @@
 /**
- * Keeps the clients of a new server waiting until events of all servers reach it. An app cannot wait for that itself, and expects
- * a connected client to get every event.
+ * Keeps the clients of a new server waiting until it receives the events of all other servers. An app expects a
+ * connected client to get every event, and has no way to wait for this itself.
  */
 
-/** If the node does not serve or another one does not answer, clients are still let in this long after the first has come. */
+/** The first client waits at most this long, even if this node is not ready or another node does not answer. */
 const WAIT_MS_MAX = 5_000;
 
 /** The private method of a namespace that runs its middleware. */
-export interface Entrance {
+export interface MiddlewareRunner {
   run(socket: unknown, next: unknown): void;
 }
 
@@ -15,8 +15,11 @@ export class Admission {
   /** Null once clients are let in. */
   #waiting: (() => void)[] | null = [];
 
-  /** `use` would not do, because Socket.IO 4.6 replaces the middleware of a child namespace once it has its adapter. */
-  constructor(namespace: Entrance) {
+  /**
+   * Wraps `run` instead of calling `use`, because Socket.IO 4.6 replaces a child namespace's middleware after creating
+   * its adapter.
+   */
+  constructor(namespace: MiddlewareRunner) {
     const run = namespace.run.bind(namespace);
     namespace.run = (socket, next) => {
       if (this.#waiting === null) run(socket, next);

@@ -1,6 +1,7 @@
 /**
- * A broadcast with acknowledgements ends when each server has said how many clients it has, and these have answered. This class
- * knows which servers have yet to say it, so that a server that is gone can be counted as having none.
+ * A broadcast with acknowledgements ends when each server has reported its number of clients, and those clients have
+ * answered. This class tracks which counts are missing, so that a server that is gone can be counted as having no
+ * clients.
  */
 export class ClientCounts {
   /** For each request: whether a server's count has arrived. */
@@ -20,7 +21,7 @@ export class ClientCounts {
     this.#requests.get(requestId)?.set(server, true);
   }
 
-  /** The requests that wait for this server. They are returned only once. */
+  /** The requests that still wait for this server's count. Each is returned only once. */
   takeRequestsFor(server: string): string[] {
     const waiting = [...this.#requests].filter(([, isCounted]) => isCounted.get(server) === false);
     for (const [, isCounted] of waiting) isCounted.set(server, true);

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { Node, NodeInfo } from '../../index.js';
 
 export interface NodeWatcher {
-  /** The channel of its namespace. */
+  /** The channel of the watcher's namespace. */
   readonly channel: string;
   /** The node has failed or left, and its servers with it. */
   onNodeGone(id: string): void;
@@ -36,7 +36,7 @@ export class ClusterNodes {
     });
   }
 
-  /** Includes this node. May only be read once the node has served. */
+  /** Includes this node. Must not be read before the node has joined. */
   get alive(): ReadonlySet<string> {
     this.#alive ??= new Set(this.#node.core.cluster().nodes.flatMap(({ id, state }) => (isGone(state) ? [] : [id])));
     return this.#alive;

@@ -73,7 +73,7 @@ export class EmptyRooms {
   }
 }
 
-/** Removes expired rooms, and servers for which none remain, because these may have left. */
+/** Removes expired rooms, and servers that have no rooms left, because such a server may be gone. */
 function removeExpired(byServer: Map<string, RecentNames>): void {
   for (const [server, rooms] of byServer) if (rooms.removeExpired() === 0) byServer.delete(server);
 }

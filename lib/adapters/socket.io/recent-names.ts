@@ -1,6 +1,6 @@
 /** A set of names. Each expires `validMs` after it was last added. */
 
-/** Further names are not remembered. For empty rooms, this means that events are sent even if no client needs them. */
+/** A full set ignores new names. For empty rooms, this means that events are sent even if no client needs them. */
 const NAMES_MAX = 100_000;
 
 export class RecentNames {

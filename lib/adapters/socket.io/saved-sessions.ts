@@ -12,7 +12,10 @@ export interface SavedSession {
   readonly pid: string;
   readonly rooms: string[];
   readonly data: unknown;
-  /** The client was still connected. If its server has been killed since, nobody knows when the connection ended. */
+  /**
+   * The client was connected when the session was saved. If its server was killed later, the time of the disconnect is
+   * unknown.
+   */
   readonly isConnected?: true;
 }
 

@@ -1,12 +1,13 @@
 /**
- * The other servers of a namespace. `socket.io-adapter` lists each server that it hears from, and removes it after ten silent
- * seconds. This class removes it as soon as it is known to be gone, and covers the time in which the list is incomplete.
+ * The other servers of a namespace. `socket.io-adapter` lists each server that it hears from, and removes it after ten
+ * seconds of silence. This class removes a server as soon as it is known to be gone, and tracks which nodes may have
+ * servers not yet listed.
  */
 import type { Node } from '../../index.js';
 import { ClusterNodes, type NodeWatcher } from './cluster-nodes.js';
 import { RecentNames } from './recent-names.js';
 
-/** What the list needs from its adapter. */
+/** What `Servers` needs from its adapter. */
 export interface ServersPorts {
   /** The ids of the servers that `socket.io-adapter` lists. */
   listed(): Iterable<string>;
@@ -16,13 +17,18 @@ export interface ServersPorts {
   onStopped(): void;
 }
 
-// The id of a server (`uid`) is that of its node, then the node's `run` (but not in earlier releases), then a random part.
+// A server's id (`uid`) consists of its node's id, `ClusterNodes.run` (missing in earlier releases), and a random part.
 const NODE_ID_LENGTH = 20;
 const RANDOM_LENGTH = 16;
 
-/** For this long after a greeting, events also go to nodes without a known server, because its answer may be on the way. */
+/**
+ * For this long after a greeting, events also go to nodes without a known server, whose answer may still be on the way.
+ */
 const ANSWER_MS_MAX = 10_000;
-/** How long a new server's requests wait for the answers. Nodes without a server for the namespace never answer. */
+/**
+ * How long a new server's requests wait for answers to its greeting. Nodes without a server for the namespace never
+ * answer.
+ */
 const FIRST_REQUEST_WAIT_MS = 500;
 /** The last events of a server may arrive after it has closed, because they take another route. */
 const CLOSED_MEMORY_MS = 30_000;
@@ -32,7 +38,7 @@ export function nodeOf(server: string): string {
 }
 
 export class Servers implements NodeWatcher {
-  /** Resolves once each node has a known server, or had the time to name one. */
+  /** Resolves once a server is known on every node, or after `FIRST_REQUEST_WAIT_MS`. */
   readonly known: Promise<void>;
   readonly channel: string;
   readonly #node: Node;
@@ -40,11 +46,11 @@ export class Servers implements NodeWatcher {
   readonly #ports: ServersPorts;
   readonly #closed = new RecentNames(CLOSED_MEMORY_MS);
   #endWait!: () => void;
-  /** Runs while answers to a greeting are expected. */
+  /** A timer that is set while answers to a greeting are expected. */
   #greeting: NodeJS.Timeout | null = null;
   #hasStarted = false;
   #isClosed = false;
-  /** Whether the node of this server had another server for the namespace at the greeting. */
+  /** Whether this node had another server for the same namespace when the greeting was sent. */
   #hasSibling = false;
 
   constructor(node: Node, channel: string, ports: ServersPorts) {
@@ -77,7 +83,10 @@ export class Servers implements NodeWatcher {
     this.#endWait();
   }
 
-  /** The nodes that may have a server that is not listed, because it has not answered yet or this one no longer listens. */
+  /**
+   * The nodes that may have an unlisted server: those that have not answered the greeting yet, or all once this server
+   * is closed.
+   */
   nodesOfUnlisted(): Set<string> {
     if (this.#isClosed) return new Set(this.#nodes.alive);
     if (this.#greeting === null) return new Set();
@@ -87,13 +96,16 @@ export class Servers implements NodeWatcher {
     return nodes;
   }
 
-  /** Called after each message of a server, which `socket.io-adapter` has therefore listed. */
+  /** Called after each message, because `socket.io-adapter` lists its sender again even if that server is gone. */
   onHeard(server: string): void {
     if (this.#closed.has(server) || this.#nodes.isGone(nodeOf(server))) this.#ports.remove(server);
     else this.#endWaitIfComplete();
   }
 
-  /** A node that starts again within seconds may never be declared failed, but the servers of its earlier run are gone. */
+  /**
+   * Removes the servers of the node's earlier run, because a node that restarts within seconds may never be declared
+   * failed.
+   */
   onGreeting(server: string): void {
     for (const other of this.#ports.listed()) {
       const isSameRun = other.slice(0, -RANDOM_LENGTH) === server.slice(0, -RANDOM_LENGTH);

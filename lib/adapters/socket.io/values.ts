@@ -4,21 +4,21 @@
  */
 import { types } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
-import { encode, hasHalfPair } from '../value-channel.js';
+import { encode, hasLoneSurrogate } from '../value-channel.js';
 
 /** A value that is nested deeper probably contains itself. */
 const DEPTH_MAX = 1_000;
 
 /** What MessagePack does with a value, from best to worst. */
 const UNCHANGED = 0;
-/** It changes only text: half of a surrogate pair, as in an emoji that was cut in two, or the key `__proto__`. */
+/** Only text changes: a lone surrogate, as in an emoji that was cut in two, or the key `__proto__`. */
 const CHANGES_TEXT = 1;
-/** It converts something in its own way, such as a `Map`, or refuses it, such as a symbol. */
+/** MessagePack converts something in its own way, such as a `Map`, or refuses it, such as a symbol. */
 const CONVERTS = 2;
 
 /** @throws RangeError if the value contains itself */
-function fateOf(value: unknown, depth = 0): number {
-  if (typeof value === 'string') return hasHalfPair(value) ? CHANGES_TEXT : UNCHANGED;
+function packingEffect(value: unknown, depth = 0): number {
+  if (typeof value === 'string') return hasLoneSurrogate(value) ? CHANGES_TEXT : UNCHANGED;
   if (typeof value !== 'object')
     return typeof value === 'number' || typeof value === 'boolean' || value === undefined ? UNCHANGED : CONVERTS;
   if (value === null || isBinary(value) || value.constructor === Date) return UNCHANGED;
@@ -26,14 +26,14 @@ function fateOf(value: unknown, depth = 0): number {
   checkDepth(depth);
   let worst = UNCHANGED;
   if (Array.isArray(value)) {
-    for (const item of value) worst = Math.max(worst, fateOf(item, depth + 1));
+    for (const item of value) worst = Math.max(worst, packingEffect(item, depth + 1));
     return worst;
   }
-  if (value instanceof Map || value instanceof Set) return Math.max(CONVERTS, fateOf([...value], depth + 1));
+  if (value instanceof Map || value instanceof Set) return Math.max(CONVERTS, packingEffect([...value], depth + 1));
   if (value.constructor !== Object && Object.prototype.toString.call(value) !== '[object Object]') worst = CONVERTS;
   for (const key of Object.keys(value)) {
-    if (key === '__proto__' || hasHalfPair(key)) worst = Math.max(worst, CHANGES_TEXT);
-    worst = Math.max(worst, fateOf((value as Record<string, unknown>)[key], depth + 1));
+    if (key === '__proto__' || hasLoneSurrogate(key)) worst = Math.max(worst, CHANGES_TEXT);
+    worst = Math.max(worst, packingEffect((value as Record<string, unknown>)[key], depth + 1));
   }
   return worst;
 }
@@ -41,13 +41,14 @@ function fateOf(value: unknown, depth = 0): number {
 /**
  * Prepares a message for other servers. If MessagePack would change its text, the message gets an exact copy of itself as one
  * more field, which servers with an earlier release ignore.
- * @param isJson the message is for clients that get JSON, so those of other servers must get what JSON makes of it here
- * @throws Error if the message contains itself, or has no JSON
+ * @param isJson clients get the message as JSON, so convert it here, and clients of other servers will get the same
+ * JSON
+ * @throws Error if the message contains itself, or cannot be converted to JSON
  */
 export function portable<T extends object>(message: T, isJson = false): T {
-  const fate = fateOf(message);
-  if (fate === CHANGES_TEXT) return { ...message, exact: serialize(message) };
-  return fate === CONVERTS && isJson ? portable(asJson(message) as T) : message;
+  const effect = packingEffect(message);
+  if (effect === CHANGES_TEXT) return { ...message, exact: serialize(message) };
+  return effect === CONVERTS && isJson ? portable(asJson(message) as T) : message;
 }
 
 /** The message that `portable` was called with. */
@@ -62,7 +63,10 @@ export function original<T extends object>(message: T): T {
   }
 }
 
-/** Leaves out each property that cannot be sent, such as a timer. If `data` has no properties, it is left out as a whole. */
+/**
+ * Leaves out each property that cannot be sent, such as a timer. A primitive or an iterable is sent whole or not at
+ * all.
+ */
 export function sendablePart(data: unknown, onLeftOut: (key: string) => void): unknown {
   if (canSend(data)) return data;
   if (typeof data !== 'object' || Symbol.iterator in data!) return void onLeftOut('');
@@ -78,7 +82,7 @@ export function sendablePart(data: unknown, onLeftOut: (key: string) => void): u
 function canSend(data: unknown, key?: string): boolean {
   try {
     const value = key === undefined ? data : (data as Record<string, unknown>)[key];
-    if (fateOf(value) === CONVERTS) encode(value);
+    if (packingEffect(value) === CONVERTS) encode(value);
     return true;
   } catch {
     return false;
