@@ -46,7 +46,7 @@ export class AntiEntropy {
   /** The most recent digest of each peer with which a comparison is due, because its view differs. */
   readonly #differingPeers = new Map<NodeId, string>();
   readonly #lastComparisons = new Map<NodeId, Comparison>();
-  /** A node that starts knows no other. */
+  /** Starts as true, because a new node knows no other member. */
   #isFarBehind = true;
   /** When this node last began a comparison. */
   #lastBeganAt = Number.NEGATIVE_INFINITY;
@@ -101,7 +101,10 @@ export class AntiEntropy {
     this.#differingPeers.delete(peer);
   }
 
-  /** Does not wait for gossip to repair the difference, because the nodes already use different slot tables. */
+  /**
+   * Compares views without waiting for gossip to repair the difference, because the nodes already use different slot
+   * tables.
+   */
   compareNow(peer: NodeId, digest: string, now: number): void {
     const mine = this.#view.digest;
     if (digest === mine) return;

@@ -1,7 +1,7 @@
 /**
- * Decides when a node that has just started may leave the state `joining`: when it knows a running cluster as well as its
- * peers do, or when it may start a new one. Nodes that start together with the same seeds must form one cluster, and a node
- * that is merely cut off must not start a cluster of its own. So a new cluster is started
+ * Decides when a node that has just started may leave the state `joining`: when it has the same view of a running
+ * cluster as a peer, or when it may start a new cluster. Nodes that start together with the same seeds must form one
+ * cluster, and a node that is merely cut off must not start a cluster of its own. So a new cluster is started
  *
  * - by more than half of the expected nodes (the seeds, or the members saved before the restart, whichever are more), once
  *   their number has not changed for a moment and another node has the same view. In a partition, two groups can both do
@@ -11,7 +11,7 @@
  *
  * If a partition has led to two clusters, they merge when it heals. Three things hold a node back:
  *
- * - Seeds that reject it belong to a running cluster. Unless they are a minority, another one takes `--bootstrap`.
+ * - Seeds that reject it belong to a running cluster. Unless they are a minority, a second cluster needs `--bootstrap`.
  * - A seed runs a release that cannot work with this one. Two clusters would then share the same clients and never merge.
  * - The node has left its cluster, so its history may be outdated. It waits for the members that stayed, or for `--bootstrap`.
  */
@@ -97,8 +97,9 @@ export class Founding {
     if (this.#countSeeds('incompatible') > 0 || this.#mayBeOutdated) return false;
     if (size === 1) return this.#mayStartAlone(now);
     this.#metAt = Math.min(this.#metAt, now);
-    if (agreedAt === undefined || agreedAt < this.#sizeChangedAt || now - this.#sizeChangedAt < this.#quietMs)
-      return false;
+    const isViewStable =
+      agreedAt !== undefined && agreedAt >= this.#sizeChangedAt && now - this.#sizeChangedAt >= this.#quietMs;
+    if (!isViewStable) return false;
     if (this.#isRejected) return this.#bootstrap && now - this.#startedAt >= SEARCH_MS;
     return size * 2 > this.#expectedCount || now - this.#metAt >= MAJORITY_WAIT_MS;
   }
@@ -133,7 +134,10 @@ export class Founding {
     return 1 + Math.max(otherSeeds.length, new Set(this.#expected.map((member) => member.url)).size);
   }
 
-  /** Whether half of the seeds or more reject this node. Fewer may be strangers that have got the address of a seed. */
+  /**
+   * Whether at least half of the seeds reject this node. A minority may be unrelated nodes that have taken over a
+   * seed's address.
+   */
   get #isRejected(): boolean {
     const rejecting = this.#countSeeds('rejected');
     return rejecting > 0 && rejecting * 2 >= this.#seedCount;

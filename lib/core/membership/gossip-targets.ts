@@ -1,4 +1,7 @@
-/** Chooses the peers for gossip: linked ones in turn, so that gossip opens no links, and suspects only if there are no others. */
+/**
+ * Chooses the peers for gossip. It takes linked peers in turn, so that gossip opens no links, and suspects only as a
+ * last resort.
+ */
 import type { NodeId } from '../../wire/ids.js';
 import type { Random } from '../random.js';
 import type { LinkedPeers } from './linked-peers.js';
@@ -25,8 +28,9 @@ export function gossipTargets(
     if (id === undefined || id === self) continue;
     // a linked node that is not a member yet gets news too
     const entry = view.get(id);
-    const chosen = entry?.state === 'suspect' ? suspects : entry?.live !== false ? targets : undefined;
-    if (chosen && !chosen.includes(id)) chosen.push(id);
+    if (entry?.state === 'suspect') {
+      if (!suspects.includes(id)) suspects.push(id);
+    } else if (entry?.live !== false && !targets.includes(id)) targets.push(id);
   }
   return targets.length > 0 ? targets : suspects.slice(0, count);
 }

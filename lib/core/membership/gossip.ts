@@ -33,7 +33,7 @@ export class Gossip {
   readonly #claims = new Map<NodeId, number>();
   /** For each suspect, when to send the confirmations of the suspicion. */
   readonly #confirmations = new Map<NodeId, number>();
-  /** The earliest of these times; NaN if it has to be found again, because one was removed. */
+  /** The earliest time in `#confirmations`; NaN if it must be recomputed after a removal. */
   #confirmationsDueAt = Number.POSITIVE_INFINITY;
   #lastFlush = Number.NEGATIVE_INFINITY;
   dueAt = Number.POSITIVE_INFINITY;
@@ -56,9 +56,9 @@ export class Gossip {
   }
 
   /**
-   * More nodes have confirmed a suspicion that was already sent. If a claim about the suspect is still queued, it will include
-   * them. Otherwise they are collected until `sendAt` and sent in few rounds: one node that gets them all is enough, because it
-   * declares the member failed.
+   * More nodes have confirmed a suspicion that was already gossiped. If a claim about the suspect is still queued, it
+   * will include the confirmations. Otherwise they are collected until `sendAt` and sent in only one or two rounds: it
+   * is enough that one node gets them all, because that node then declares the member failed.
    */
   addConfirmations(id: NodeId, now: number, sendAt: number): void {
     if (this.#claims.has(id) || this.#confirmations.has(id)) return;

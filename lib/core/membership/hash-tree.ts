@@ -1,6 +1,6 @@
 /**
- * Groups members into parts by the top bits of their id hash, and keeps the sum of the state hashes in each part. By these sums,
- * two nodes find the parts in which their views differ, without visiting all members.
+ * Groups members into parts by the top bits of their id hash, and keeps the sum of the state hashes in each part. Two
+ * nodes compare these sums to find the parts in which their views differ, without visiting all members.
  */
 
 /** The members of a leaf, the smallest part whose sum is stored, share this many top bits of their id hash. */

@@ -1,6 +1,6 @@
 /**
- * Hashes for digests, and for the rings in neighbours.ts. They are well distributed but not secure against attackers. They need
- * not be: records are signed, and only authenticated nodes compare digests.
+ * Hashes for digests, and for the rings in neighbours.ts. They are well distributed but not secure against attackers,
+ * which is enough because records are signed, and only authenticated nodes compare digests.
  */
 
 /** FNV-1a over the characters, then mixed. */

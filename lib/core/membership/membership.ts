@@ -1,6 +1,7 @@
 /**
  * The members of the cluster as this node sees them: SWIM with Lifeguard. Invariants: only a member creates its record; versions
- * never go back; a silent member has time to answer before it is declared failed; the same news leads to the same view.
+ * never decrease; a silent member has time to answer before it is declared failed; the same news leads to the same
+ * view.
  */
 import type { Generation, NodeId } from '../../wire/ids.js';
 import type { MemberRecord, MembershipMessage, SignedState } from '../../wire/membership.js';
@@ -46,7 +47,7 @@ export class Membership {
   readonly #tableSchedule: TableSchedule;
   #now = 0;
   #hasHadLink = false;
-  /** When the first timer of any part is due, except for the schedule of the table. */
+  /** When the earliest timer of any component is due, not counting the table's schedule. */
   #tickAt = Number.POSITIVE_INFINITY;
   /** True before `start`, and after a newer process has replaced this one. Inputs are then ignored, and nothing is sent. */
   #isStopped = true;
@@ -161,7 +162,7 @@ export class Membership {
     return this.#reconnector.belongs(peer, url);
   }
 
-  /** The number of live members that have the URL of this one, itself included; 0 if it is not live. */
+  /** The number of live members with the same URL as member `id`, including that member; 0 if it is not live. */
   countAtUrlOf(id: NodeId): number {
     const member = this.#view.get(id);
     if (!member?.live) return 0;
@@ -195,7 +196,7 @@ export class Membership {
     return this.#view.digest;
   }
 
-  /** True once this node knows its cluster as well as its peers do, or may start one. */
+  /** True once this node has the same view of its cluster as a peer, or may start a new cluster. */
   hasSynced(now: number): boolean {
     return this.#founding.mayFinishJoining(this.#antiEntropy.agreedAt, now) && this.#unmet.isWaitOver(now);
   }
@@ -258,8 +259,8 @@ export class Membership {
     this.#links.add(peer);
     const known = this.#view.get(peer);
     if (known) this.#unmet.onMet(known);
-    if (!known?.live || known.suspicion || known.record.generation !== generation)
-      this.#send(peer, this.#suspicions.greeting(peer, generation));
+    const isKnownAlive = known?.live && !known.suspicion && known.record.generation === generation;
+    if (!isKnownAlive) this.#send(peer, this.#suspicions.greeting(peer, generation));
     if (!this.#hasHadLink) this.#antiEntropy.beginComparison(peer, now);
     this.#hasHadLink = true;
     this.#endInput();
@@ -396,14 +397,9 @@ export class Membership {
     if (!this.#ownRecord.isAuthentic(record)) return this.#ports.ban(from, `forged record of ${record.id}`);
     const oldGeneration = known?.record.generation;
     if (this.#view.merge(record, now, 'record') !== 'newer') return;
-    // The member has restarted, so its old link is dead, unless the record came from the new process itself.
-    if (
-      oldGeneration !== undefined &&
-      oldGeneration < record.generation &&
-      from !== record.id &&
-      this.#links.has(record.id)
-    )
-      this.#ports.close(record.id);
+    const hasRestarted = oldGeneration !== undefined && oldGeneration < record.generation;
+    // The link to a restarted member is dead, unless the record came from the new process itself.
+    if (hasRestarted && from !== record.id && this.#links.has(record.id)) this.#ports.close(record.id);
     this.#gossip.addRecord(record.id, now);
     const entry = known ?? this.#view.get(record.id);
     if (entry && isUnmet) this.#unmet.onHeardOf(entry, now);

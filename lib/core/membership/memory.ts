@@ -11,7 +11,7 @@ import type { Member } from './types.js';
 const MAGIC = 'halod members 1';
 
 export interface SavedMembership {
-  /** Those whose record says `draining` are not expected back, but may hold history that this node lacks. */
+  /** Members whose record says `draining` are not expected back, but may hold history that this node lacks. */
   readonly members: readonly MemberRecord[];
   /** This node left the cluster before it stopped. If members stayed, they may have newer history than this node. */
   readonly hasLeft: boolean;
@@ -22,7 +22,7 @@ export function expectedMembers(saved: SavedMembership | null): readonly MemberR
   return saved?.members.filter(({ state }) => state !== 'draining') ?? [];
 }
 
-/** The node has no other to wait for, and may start a cluster at once. */
+/** Whether the node has no other node to wait for, and so may start a cluster at once. */
 export function expectsNoOthers(seeds: readonly string[], saved: SavedMembership | null): boolean {
   return seeds.length === 0 && expectedMembers(saved).length === 0;
 }
@@ -31,11 +31,17 @@ export function leavingMembers(saved: SavedMembership | null): readonly MemberRe
   return saved?.members.filter(({ state }) => state === 'draining') ?? [];
 }
 
-/** Decides which members to store. Failed ones are among them, because in an outage the last node to die has seen all others fail. */
+/**
+ * Decides which members to store. Failed ones are included, because in an outage the last node to die has seen all
+ * others fail.
+ */
 export class MemberMemory {
   readonly #self: NodeId;
   readonly #copies: number;
-  /** Members that drain, or have left while this node was draining. If all nodes stop together, none hands over its history. */
+  /**
+   * Members that are draining, or that left while this node was draining. If all nodes stop together, each keeps its
+   * own history.
+   */
   readonly #leaving = new Map<NodeId, MemberRecord>();
   /** The generations of the members that were leaving when the previous process stopped. */
   readonly #leftBefore: ReadonlyMap<NodeId, number>;
@@ -48,12 +54,15 @@ export class MemberMemory {
     this.#leftBefore = new Map(leavingMembers(saved).map(({ id, generation }) => [id, generation]));
   }
 
-  /** Such a member stays in the table for its history, but is not cut off, so it does not count for `--when-short`. */
+  /**
+   * Whether the member was leaving when this node's previous process stopped. Such a member stays in the table for its
+   * history, but is not cut off, so it does not count for `--when-short`.
+   */
   hasStoppedWithPreviousProcess({ id, record }: Member): boolean {
     return this.#leftBefore.get(id) === record.generation;
   }
 
-  /** Another member has a new state. `isDraining`: this node drains. */
+  /** Another member has a new state. `isDraining`: this node is draining. */
   onTransition(record: MemberRecord, to: Member['state'], isDraining: boolean): void {
     if (record.state === 'draining' && to !== 'forgotten') this.#leaving.set(record.id, record);
     else if (to !== 'left' || !isDraining) this.#leaving.delete(record.id);
@@ -69,6 +78,10 @@ export class MemberMemory {
     return saved;
   }
 
+  /**
+   * Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that
+   * stay.
+   */
   #withLeaving(staying: SavedMembership): SavedMembership {
     const members = [...staying.members, ...this.#leaving.values()];
     const holdsAll = members.length < this.#copies;

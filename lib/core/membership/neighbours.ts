@@ -11,7 +11,7 @@ export class Neighbours {
   readonly #view: MembershipView;
   readonly #self: MemberEntry;
   readonly #ringCount: number;
-  /** The view's counts of live members that came or went, and of those that came, at the last check. */
+  /** The view's `liveChanges` and `liveGains` at the last check. */
   #checkedChanges = -1;
   #checkedGains = -1;
   #watched: MemberEntry[] = [];

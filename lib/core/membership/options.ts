@@ -12,7 +12,10 @@ import type { SavedMembership } from './memory.js';
 export interface MembershipTiming {
   /** A node sends one probe per interval, and waits that long for an answer. Lower: faster detection, but more traffic. */
   readonly probeIntervalMs: number;
-  /** After this time without an answer, helpers are asked. It must exceed a round trip plus a normal pause of the event loop. */
+  /**
+   * After this time without an answer, helpers send indirect probes. It must exceed a round trip plus a normal event
+   * loop pause.
+   */
   readonly probeTimeoutMs: number;
   /** Nodes asked to probe on this node's behalf. More: fewer false suspicions on lossy links, more traffic when a node dies. */
   readonly helpers: number;
@@ -45,21 +48,21 @@ export interface MembershipTiming {
   /** News is first sent after this short delay, so that several items can share a message. */
   readonly gossipDelayMs: number;
   /**
-   * Views that differ for this long are compared. Lower: faster repair, but comparisons that gossip would have made
-   * unnecessary.
+   * Two views are compared once they have differed for this long. Lower: faster repair, but more comparisons that
+   * gossip would have made unnecessary.
    */
   readonly syncDelayMs: number;
   /** Local health is a score from 0 (healthy) to this number. With a score of n, probes take n + 1 times as long. */
   readonly healthMax: number;
-  /** After a tick this late, all deadlines move by the lost time. */
+  /** If a tick is late by more than this, all deadlines are extended by the lost time. */
   readonly lateMs: number;
-  /** A tick this late is a stall: probes in flight are void and local health worsens. */
+  /** A tick that is late by more than this is a stall: probes in flight are discarded, and local health worsens. */
   readonly stallMs: number;
   /** How often per second all nodes together try to reach failed members and absent seeds. */
   readonly reconnectPerSecond: number;
   /**
-   * How long a failed member stays in the table, so that only its own slots move. If a partition lasts longer, others move too
-   * when members are forgotten, and again when they return.
+   * How long a failed member stays in the table, so that only its own slots move. If a partition lasts longer, other
+   * slots move too: when the members are forgotten, and again when they return.
    */
   readonly forgetAfterMs: number;
   /** Members that left are forgotten after this time. */
@@ -116,7 +119,10 @@ export const TIMINGS = {
   },
 } as const satisfies Record<string, MembershipTiming>;
 
-/** How long a node that others have just answered is surely not declared failed. The rest of a suspicion allows for clocks. */
+/**
+ * For this long after others have answered a node, they cannot declare it failed. The last quarter is a margin for
+ * clock drift.
+ */
 export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
   return 0.75 * suspicionMinMs;
 }
@@ -142,7 +148,9 @@ export interface MembershipOptions {
   readonly bootstrap?: boolean;
   /** `joining` for a node that must copy data before it may own slots, `alive` for the first node. */
   readonly state: 'joining' | 'alive';
-  /** The node connects to each new member at once, and gives it no slots before it has `met` it (types.ts). */
+  /**
+   * The node connects to each new member at once, and gives it no slots until it has been reached (unmet-members.ts).
+   */
   readonly meetsAll?: boolean;
   readonly timing: MembershipTiming;
 }

@@ -10,7 +10,10 @@ import { compareVersions, signedBytes } from './record.js';
 import type { MembershipPorts } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
-/** The cluster for which a record was verified. Simulated nodes share record objects, so each signature is checked only once. */
+/**
+ * The cluster for which a record was verified. Simulated nodes share record objects, so this checks each signature only
+ * once.
+ */
 const verifiedIn = new WeakMap<MemberRecord, string>();
 
 export interface OwnRecordPorts {
@@ -62,8 +65,8 @@ export class OwnRecord {
     // This process never had that version. If a later process did, its signed record will show that.
     if (compareVersions(claim, own) > 0) return;
     if (compareVersions(claim, own) < 0) {
-      // The sender does not know this node's current record. It gets that now if it has declared this node failed or
-      // forgotten it. A suspicion can wait until gossip brings the record.
+      // The sender does not know this node's current record. Send it now if the sender has declared this node failed or
+      // forgotten it. A mere suspicion can wait until gossip brings the record.
       if (claim.kind !== 'suspect' && claim.kind !== 'refused')
         this.#ports.send(from, { type: 'news', records: [own], claims: [] });
       return;
@@ -81,7 +84,10 @@ export class OwnRecord {
       this.#ports.onSuperseded(record.generation);
   }
 
-  /** There is a link to another process with the same key. The higher generation stays, and sends its record to the lower one. */
+  /**
+   * A link has opened to another process with the same key. The higher generation stays, and sends its record to the
+   * lower one.
+   */
   onDuplicateIdentity(generation: Generation): void {
     const own = this.record;
     if (generation > own.generation) this.#ports.onSuperseded(generation);

@@ -24,10 +24,10 @@ interface Probe {
   readonly generation: number;
   /** This is the one probe of its interval, not an extra one. */
   readonly isRegular: boolean;
-  /** When to ask helpers, and when the probe has failed. */
+  /** When to ask helpers for indirect probes, and when the probe counts as failed. */
   helpersAt: number;
   deadline: number;
-  /** Empty until they are asked. */
+  /** Empty until helpers are asked. */
   helpers: readonly NodeId[];
   /** Helpers that have sent a nack. It is a set, because a nack may arrive twice. */
   readonly nacks: Set<NodeId>;
@@ -39,7 +39,7 @@ interface IndirectPing {
   readonly prober: NodeId;
   readonly seq: number;
   nackAt: number;
-  /** Until then an answer is still passed on, even after the nack. */
+  /** Until this time, an ack is still passed on, even after the nack. */
   deadline: number;
   nacked: boolean;
 }
@@ -120,7 +120,10 @@ export class Prober {
     }
   }
 
-  /** Probes at once, in addition to the regular probes. `linkClosed`: asks helpers too, without waiting for an answer. */
+  /**
+   * Probes at once, in addition to the regular probes. With `linkClosed`, asks helpers right away instead of after a
+   * timeout.
+   */
   probeNow(entry: MemberEntry, now: number, { linkClosed } = { linkClosed: false }): void {
     for (const [seq, probe] of this.#probes) {
       if (probe.target !== entry || probe.isRegular) continue;
@@ -189,7 +192,10 @@ export class Prober {
     for (const [seq, probe] of this.#probes) if (probe.target.id === target) this.#probes.delete(seq);
   }
 
-  /** Moves all deadlines by `ms`, because the event loop was blocked. `stalled`: so long that all probes in flight are void. */
+  /**
+   * Extends all deadlines by `ms`, because the event loop was blocked. If `stalled`, it also discards all probes in
+   * flight.
+   */
   extendDeadlines(now: number, ms: number, stalled: boolean): void {
     if (stalled) this.#probes.clear();
     for (const probe of this.#probes.values()) {

@@ -10,7 +10,7 @@ import type { UnmetMembers } from './unmet-members.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
 const CHECK_INTERVAL_MS = 1_000;
-/** If the first live member has not announced it after this time, the second one does, and so on. */
+/** If the first live member has not announced a forgotten member after this time, the second one does, and so on. */
 const ANNOUNCE_TURN_MS = 30_000;
 
 export class Reaper {
@@ -37,7 +37,9 @@ export class Reaper {
     this.dueAt = now + CHECK_INTERVAL_MS;
   }
 
-  /** A node that `isCutOff` keeps failed members. Otherwise it would come to take itself for the whole cluster. */
+  /**
+   * A node that is cut off keeps its failed members. Otherwise it would eventually consider itself the whole cluster.
+   */
   tick(now: number, isCutOff: boolean): void {
     this.dueAt = now + CHECK_INTERVAL_MS;
     for (const [id, tombstone] of this.#view.tombstones) {
@@ -65,11 +67,9 @@ export class Reaper {
 
   /** Whether to accept another node's claim that the member was forgotten at this version. */
   mayForget(entry: MemberEntry, version: RecordVersion): boolean {
-    return (
-      (entry.state === 'failed' || entry.state === 'left') &&
-      compareVersions(version, entry.record) >= 0 &&
-      (entry.failed === undefined || entry.state === 'left' || compareVersions(version, entry.failed) >= 0)
-    );
+    if (entry.state !== 'failed' && entry.state !== 'left') return false;
+    if (compareVersions(version, entry.record) < 0) return false;
+    return entry.failed === undefined || entry.state === 'left' || compareVersions(version, entry.failed) >= 0;
   }
 
   forget(entry: MemberEntry, version: RecordVersion, now: number): void {

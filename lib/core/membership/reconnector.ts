@@ -91,7 +91,7 @@ export class Reconnector {
       return;
     }
     this.#seedRetryMs = SEED_RETRY_MIN_MS;
-    const { absent, answered } = this.#sortSeeds();
+    const { absent, answered } = this.#classifySeeds();
     if (answered.length > 0 && random.below(ANSWERED_SEED_EVERY) === 0)
       this.#ports.dial(answered[random.below(answered.length)] as string);
     // half of the attempts go to absent seeds, if there are any
@@ -112,20 +112,23 @@ export class Reconnector {
     }
   }
 
-  /** The seeds that may lead to an unknown node: those where no live member is known, and those where one has answered. */
-  #sortSeeds(): { absent: string[]; answered: string[] } {
-    const sorted = { absent: [] as string[], answered: [] as string[] };
-    if (this.#seeds.length === 0) return sorted;
+  /**
+   * The seeds that may lead to an unknown node. `answered`: this node or a live member has answered there. `absent`:
+   * the rest.
+   */
+  #classifySeeds(): { absent: string[]; answered: string[] } {
+    const groups = { absent: [] as string[], answered: [] as string[] };
+    if (this.#seeds.length === 0) return groups;
     const memberUrls = new Set<string>();
     for (const entry of this.#view.entries) if (entry.live) memberUrls.add(entry.record.url);
     for (const url of this.#seeds) {
       const peer = this.#seedPeers.get(url);
-      if (url === this.#selfUrl) sorted.answered.push(url);
+      if (url === this.#selfUrl) groups.answered.push(url);
       else if (memberUrls.has(url)) continue;
-      else if (this.#ownSeeds.has(url) || (peer !== undefined && this.#view.get(peer)?.live)) sorted.answered.push(url);
-      else sorted.absent.push(url);
+      else if (this.#ownSeeds.has(url) || (peer !== undefined && this.#view.get(peer)?.live)) groups.answered.push(url);
+      else groups.absent.push(url);
     }
-    return sorted;
+    return groups;
   }
 
   #dialLost(now: number): void {

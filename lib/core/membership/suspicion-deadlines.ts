@@ -1,12 +1,13 @@
 /**
- * When to evaluate each suspicion again, that is, to probe its member once more or declare it failed. Only those that are due are
- * evaluated, or all if the number of confirmations that shorten a suspicion's timeout to its minimum has changed. The times are
- * in one array, because scanning it is much cheaper than visiting each suspicion in memory.
+ * When to evaluate each suspicion again, that is, to probe its member once more or declare it failed. Normally only
+ * those that are due are evaluated. All are evaluated if the number of confirmations needed has changed, because their
+ * timeouts depend on it. The times are in one array, because scanning it is much cheaper than visiting each suspicion
+ * in memory.
  */
 import type { Suspicion } from './suspicion.js';
 import type { MemberEntry } from './view.js';
 
-/** The arrays are compacted once more than this many of their suspicions, and more than half, have ended. */
+/** The arrays are compacted once more than this many suspicions, and more than half of all, have ended. */
 const COMPACT_AT = 32;
 
 export class SuspicionDeadlines {
@@ -23,8 +24,8 @@ export class SuspicionDeadlines {
   /** False if all suspicions must be evaluated at the next check. */
   #isCurrent = false;
   /**
-   * Some members would be declared failed by now, but this node may itself have the problem. That can end at any time, so all
-   * suspicions are evaluated at each check.
+   * True if a verdict is postponed because the fault may lie with this node. That can change at any time, so all
+   * suspicions are then evaluated at each check.
    */
   hasPostponed = false;
 

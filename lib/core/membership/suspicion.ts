@@ -28,21 +28,21 @@ export class Suspicion {
   readonly version: RecordVersion;
   /** The nodes that suspect the member, earliest first. The array is replaced, never modified, so that claims can share it. */
   reporters: readonly NodeId[] = NO_NODES;
-  /** The reporters whose connections the member's address refused. */
+  /** The reporters whose connections to the member were refused. */
   refusedBy: readonly NodeId[] = NO_NODES;
   /** Other nodes have already declared the member failed. */
   failedElsewhere = false;
   /** When this node declares the member failed, unless the member refutes the suspicion. */
   deadline = Number.POSITIVE_INFINITY;
-  /** The member's address refused a connection of this node. */
+  /** This node's own connection to the member was refused. */
   refusedHere = false;
-  /** Shortly before the deadline: the member was probed once more, or enough nodes had confirmed the suspicion. */
+  /** The final probe before the deadline was sent, or was skipped because enough nodes had confirmed the suspicion. */
   finalProbeSent = false;
   /** The suspicion began while this node was joining, so this node agrees at once if others declare the member failed. */
   wasSuspectedAtJoin = false;
   /** The member got more time, because this node had been isolated and then got an answer from some member. */
   restartedAfterIsolation = false;
-  /** The member's time is up, but this node may itself have the problem, so it waits for more evidence. */
+  /** The deadline has passed, but the fault may lie with this node, so it waits for more evidence. */
   postponed = false;
   /** The member's state after the deadline: `forgotten` if other nodes have already forgotten it. */
   nextState: 'failed' | 'forgotten' = 'failed';
@@ -72,8 +72,8 @@ export class Suspicion {
   }
 
   /**
-   * Computes the deadline from the number of confirmations. After each of them the member still has `refuteMs` to answer. The
-   * deadline never becomes later here.
+   * Computes the deadline from the number of confirmations. After each confirmation, the member still has `refuteMs` to
+   * answer. This method never moves the deadline later.
    */
   updateDeadline(timeout: SuspicionTimeout, refuteMs: number): void {
     // the first reporter began the suspicion, and only the others confirm it

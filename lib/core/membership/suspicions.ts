@@ -1,8 +1,8 @@
 /**
  * All current suspicions. A suspicion begins with an unanswered probe or with a claim of another node. Its timeout shortens as
- * other nodes confirm it. It ends with a newer record of the member, or when the member is declared failed. Two rules hold: a
- * member gets time to answer, unless its address refuses connections; and a node that may itself have the problem waits
- * until others suspect the member too.
+ * other nodes confirm it. It ends with a newer record of the member, or when the member is declared failed. Two rules
+ * hold: a member gets time to answer, unless its address refuses connections; and a node that may itself be at fault
+ * waits until others suspect the member too.
  */
 import type { NodeId } from '../../wire/ids.js';
 import type { Claim, MembershipMessage } from '../../wire/membership.js';
@@ -20,14 +20,14 @@ import type { MemberEntry, MembershipView } from './view.js';
 
 /** After this many members in a row have not answered, a node suspects that it is itself isolated. */
 const ISOLATED_AFTER = 3;
-/** From this health score on (0 is healthy), a node declares a member failed only if enough others suspect it too. */
+/** At this health score or above (0 is healthy), a node declares a member failed only if others suspect it too. */
 const UNHEALTHY_SCORE = 2;
-/** This many others are enough. */
+/** The number of other nodes that must then suspect the member. */
 const CONFIRMERS_WHEN_UNHEALTHY = 2;
 /** If a member refuted suspicions in the last minute, up to this many more probes must fail before it is suspected again. */
 const EXTRA_PROBES_MAX = 5;
 const FLAPPING_WINDOW_MS = 60_000;
-/** Confirmations are collected for this share of `suspicionMinMs` before they are sent on. */
+/** Confirmations are collected for this share of `suspicionMinMs` before they are gossiped. */
 const COLLECTED_SHARE = 0.25;
 
 export interface SuspicionsPorts {
@@ -216,7 +216,8 @@ export class Suspicions {
     const { reporters, refusedBy } = suspicion;
     const { generation, incarnation } = suspicion.version;
     if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
-    // an address may refuse once and then fall silent. Nodes whose probes only time out must still confirm the suspicion
+    // an address may refuse once and then fall silent, so nodes whose probes merely time out must still confirm the
+    // suspicion
     const hasTimedOutHere = !suspicion.refusedHere && reporters.includes(this.#self.id);
     if (refusedBy.length > 0 && !hasTimedOutHere)
       return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
@@ -240,7 +241,8 @@ export class Suspicions {
 
   /** Declares the member failed if its time is up. Returns when to evaluate the suspicion again. */
   #evaluateDue(entry: MemberEntry, suspicion: Suspicion, now: number): number {
-    // a node that has left gets no more gossip, and its pushes may saturate the link, so a silent peer may be fine
+    // a node that has left gets no more gossip, and handing over its history may saturate the link, so a silent peer
+    // may be fine
     if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
     suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
     if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {
@@ -260,7 +262,10 @@ export class Suspicions {
     if (isForgotten) this.#reaper.forget(entry, version, now);
   }
 
-  /** Waits until most of the member's neighbours could confirm: a claim with four reporters costs half as much as four claims. */
+  /**
+   * Waits until most of the member's neighbours have had time to confirm: one claim with four reporters costs half as
+   * much as four.
+   */
   #gossipConfirmations(entry: MemberEntry, suspicion: Suspicion, now: number): void {
     this.#gossip.addConfirmations(entry.id, now, suspicion.startedAt + this.#timing.suspicionMinMs * COLLECTED_SHARE);
   }
@@ -279,7 +284,7 @@ export class Suspicions {
     return suspicion;
   }
 
-  /** Declares the member failed if the evidence is enough. Otherwise updates the deadline, if it may have changed. */
+  /** Declares the member failed if there is enough evidence. Otherwise updates the deadline, if it may have changed. */
   #evaluate(entry: MemberEntry, suspicion: Suspicion, now: number, hasNewEvidence = true): void {
     const refusersNeeded = Math.min(2, this.#view.liveCount - 1);
     if (suspicion.refusedHere && (suspicion.failedElsewhere || suspicion.refusedBy.length >= refusersNeeded))
@@ -312,8 +317,9 @@ export class Suspicions {
   }
 
   /**
-   * The number of nodes that could confirm a suspicion: all but this node and the suspects. So the small side of a partition can
-   * continue once its own members agree. At least one of them must, so that no isolated node declares others failed by itself.
+   * The number of nodes that could confirm a suspicion: all but this node and the suspects. So the small side of a
+   * partition can continue once its own members agree. It is at least 1 if there is a third member, so that an isolated
+   * node cannot decide alone.
    */
   get #possibleConfirmers(): number {
     // without this node and the suspected member

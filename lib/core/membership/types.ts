@@ -22,8 +22,8 @@ export function isLive({ state }: Pick<Member, 'state'>): boolean {
 }
 
 /**
- * Each live member is a machine. Failed members are one for each URL that no live member has taken over, because a node without
- * a stored key leaves a failed member behind with each crash.
+ * Counts each live member as a machine, plus each URL of a failed member that no live member has taken over. Failed
+ * members are counted by URL because a node without a stored key leaves one behind with each crash.
  */
 export function countMachines(members: readonly Member[]): number {
   const live = members.filter(isLive);
@@ -63,9 +63,9 @@ export interface MembershipPorts {
   /** The view changed. Called at most once per input. */
   onViewChange(): void;
   /**
-   * The cluster knows a later `generation` of this node's identity. If this node has just started, its own generation was
-   * too low, and it starts again with a generation above this one. If not, a newer process has replaced it, and it stops.
-   * This membership sends nothing from now on.
+   * The cluster knows a later `generation` of this node's identity. If this node has just started, its own generation
+   * was too low, and it restarts with a higher one. Otherwise a newer process has replaced it, and it stops. In both
+   * cases, this `Membership` sends nothing from now on.
    */
   onSuperseded(generation: number): void;
   /** Each change of a member's state, for logs, metrics and checkers. */

@@ -49,8 +49,8 @@ export class UnmetMembers {
   }
 
   /**
-   * Whether a member that this node only knows from others may be added. Failed members have a limit of their own, because when
-   * two clusters merge, each must learn of the other's failed members, whose places the table keeps.
+   * Whether another unmet member may be added. Failed members have a separate limit, because when two clusters merge,
+   * each must learn of the other's failed members, which keep their places in the table.
    */
   get hasRoom(): boolean {
     if (this.#isJoining || !this.#meetsAll) return true;
@@ -79,7 +79,7 @@ export class UnmetMembers {
     if (this.#unmet.delete(entry)) this.#view.setMet(entry, true);
   }
 
-  /** The member did not answer a probe of this node, but answered one that the node `by` sent on its behalf. */
+  /** The member did not answer this node's own probe, but answered an indirect probe through the node `by`. */
   onReachedByOther(entry: MemberEntry, by: NodeId, now: number): void {
     const unmet = this.#unmet.get(entry);
     if (unmet === undefined) return this.#onIndirectAnswer(entry, now);
@@ -93,7 +93,7 @@ export class UnmetMembers {
     return this.#unmet.get(entry)?.mayBeInvented ?? false;
   }
 
-  /** All live members have been met, or had enough time to answer. */
+  /** Whether all live members have been met, or have had enough time to answer. */
   isWaitOver(now: number): boolean {
     for (const [entry, { heardOfAt }] of this.#unmet) if (entry.live && now - heardOfAt < ANSWER_WAIT_MS) return false;
     return true;
@@ -110,7 +110,10 @@ export class UnmetMembers {
     }
   }
 
-  /** The member is alive, but the link with it may be broken. So probe again, and end the link if still only others reach it. */
+  /**
+   * The member is alive, but the link to it may be broken. Probes again, and closes the link if only indirect probes
+   * succeed.
+   */
   #onIndirectAnswer(entry: MemberEntry, now: number): void {
     if (!this.#meetsAll) return;
     entry.indirectAnswers += 1;

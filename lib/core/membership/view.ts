@@ -26,8 +26,8 @@ export class MemberEntry implements Member {
   /** False while this node knows the member only from others (unmet-members.ts). */
   met = true;
   /**
-   * Decides who its neighbours are, and its place in the hash tree. Hashes are signed 32-bit numbers, which V8 stores without
-   * an extra object.
+   * Determines the member's neighbours and its place in the hash tree. Hashes are signed 32-bit numbers, which V8
+   * stores without an extra object.
    */
   readonly idHash: number;
   /** Another hash of its id, for the upper half of the digest. */
@@ -78,7 +78,9 @@ export interface ViewEvents {
   onTransition(entry: MemberEntry, from: MemberState | undefined, to: MemberState, because: string): void;
   /** The members for the slot table changed. `atOnce`: a member with slots died or came back. */
   onTableChange(atOnce: boolean): void;
-  /** A member counts as met now, or no longer. For a joining one, that changes only the next table. */
+  /**
+   * A member's `met` has changed. A joining member is not in the table yet, so `onTableChange` is not called for it.
+   */
   onMetChange(): void;
 }
 
@@ -97,9 +99,9 @@ export class MembershipView {
   #low = 0;
   #digest: string | undefined;
   #liveCount = 0;
-  /** Grows with each change in the set of live members. The neighbours (neighbours.ts) are then checked again. */
+  /** Counts changes in the set of live members, so that neighbours.ts knows when to choose again. */
   liveChanges = 0;
-  /** Grows when a member becomes live. */
+  /** Counts how often a member has become live. */
   liveGains = 0;
   /** Counts all changes of a member's state. */
   stateChanges = 0;
@@ -166,7 +168,10 @@ export class MembershipView {
     return 'newer';
   }
 
-  /** Whether no newer version refutes a claim about this one, and it has neither left nor been declared failed. */
+  /**
+   * Whether a claim about `version` still matters: no newer record refutes it, and that version has neither left nor
+   * failed.
+   */
   canBeSuspected(entry: MemberEntry, version: RecordVersion): boolean {
     if (entry.record.state === 'left' && compareVersions(version, entry.record) <= 0) return false;
     if (compareVersions(version, entry.record) < 0) return false;
@@ -297,7 +302,7 @@ export class MembershipView {
     this.#digest = undefined;
   }
 
-  #addToDigest(entry: MemberEntry, hash = hashNow(entry)): void {
+  #addToDigest(entry: MemberEntry, hash = currentHashOf(entry)): void {
     entry.stateHash = hash | 0;
     this.#high = (this.#high + highOf(entry)) >>> 0;
     this.#low = (this.#low + entry.stateHash) >>> 0;
@@ -307,13 +312,13 @@ export class MembershipView {
 
   /** Suspicions are not part of the digest, so most changes do not affect it. */
   #updateDigest(entry: MemberEntry): void {
-    const hash = hashNow(entry);
+    const hash = currentHashOf(entry);
     if ((hash | 0) === entry.stateHash) return;
     this.#removeFromDigest(entry);
     this.#addToDigest(entry, hash);
   }
 
-  /** Merges from the end, so that each member that was there already moves only once. */
+  /** Merges from the end, so that each existing member moves only once. */
   #insertUnsorted(): void {
     const all = this.#entries;
     const added = sortById(this.#unsorted);
@@ -351,12 +356,12 @@ function highOf(entry: MemberEntry): number {
   return combine(entry.stateHash >>> 0, entry.salt);
 }
 
-function hashNow(entry: MemberEntry): number {
+function currentHashOf(entry: MemberEntry): number {
   const { failed } = entry;
   return hashOf(entry, failed && compareVersions(failed, entry.record) >= 0 ? failed : undefined);
 }
 
-/** The `stateHash` that a member has with its current record if the version `failed` was declared failed. */
+/** The `stateHash` that the member would have with its current record if `failed` were the version declared failed. */
 export function hashOf(entry: MemberEntry, failed: RecordVersion | undefined): number {
   const hash = combine(combine(entry.idHash, entry.record.generation), entry.record.incarnation);
   return failed ? combine(combine(hash, failed.generation), failed.incarnation + 1) : hash;

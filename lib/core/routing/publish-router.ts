@@ -1,10 +1,12 @@
 /**
- * Sends a publish to the owner of its channel, which takes one array look-up and one hop. If the answer is `moved`, or is lost
- * with the link, the publish is sent again until its deadline, always with the same id, so it is never stored twice. If there is
- * no link to the owner, another node forwards the publish. Only the node that received it from the publisher sends it again.
+ * Sends a publish to the owner of its channel, which takes one array look-up and one hop. If the answer is `moved`, or
+ * the link breaks, the publish is retried until its deadline, always with the same id, so it is never stored twice. If
+ * there is no link to the owner, another node relays the publish. Only the node that received it from the publisher
+ * retries it.
  *
- * The publishes to a channel keep their order when its slot moves: a new owner gets one of them first, and the others wait for
- * the answer. Otherwise the new owner might refuse the first, then learn that it is the owner, and accept the next.
+ * The publishes to a channel keep their order when its slot moves: the new owner gets only the first, and the others
+ * wait for its answer. Otherwise the new owner might refuse the first, then learn that it is the owner, and accept the
+ * second.
  */
 
 import { AnswersReader } from '../../wire/answers.js';
@@ -38,8 +40,8 @@ import {
 
 export const ROUTING_LIMITS = {
   /**
-   * Wait before the next attempt. If the table changes, the next attempt follows at once. Other nodes may adopt it a moment
-   * later, so just after a change the wait is shorter: the time since the change, plus 1 ms.
+   * The delay before a retry. A new table triggers a retry at once. Other nodes may adopt that table a moment later, so
+   * just after a change the delay is shorter: the time since the change, plus 1 ms.
    */
   retryMs: 40,
   /** At most this many nodes forward a publish: the one that received it, and one that has a link to the owner. */
@@ -67,9 +69,9 @@ export interface RouterParts {
 }
 
 /**
- * Who gets the answer: a client or app of this node, or the peer that forwarded the publish, with its own request number. The
- * number is only valid on the link over which it came. A restarted peer counts from 1 again, and would take an old answer for
- * that of another publish, which would then wrongly count as stored.
+ * Who gets the answer: a client or app of this node, or the peer that forwarded the publish. A peer's request number is
+ * only valid on the link over which it came, because a restarted peer counts from 1 again. It would match an old answer
+ * to a new publish, and wrongly consider that publish stored.
  */
 type Origin = AppendRequest['done'] | PeerOrigin;
 
@@ -92,19 +94,25 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   readonly deadlineAt: number;
   /** The node to which it was last sent. */
   sentTo: NodeId | null = null;
-  /** The owner that it should reach through that node. */
+  /** The owner of its slot when it was last sent. Differs from `sentTo` if another node relays it. */
   owner: NodeId | null = null;
   attempts = 0;
   /** It was sent to a node that may not own the slot. Later publishes to its channel wait for its answer. */
   isOwnerUncertain = false;
   readonly #router: PublishRouter;
   readonly #origin: Origin;
-  /** Null once it is forwarded: thousands may wait for their answers, and the garbage collector copies all that they keep. */
+  /**
+   * Null once forwarded, because thousands of publishes may be in flight, and the garbage collector copies all that
+   * they retain.
+   */
   #entry: Entry | null;
   #isAnswered = false;
-  /** The node that forwarded the publish answers the publisher by itself, unless it refuses the entry. */
+  /**
+   * The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the
+   * entry.
+   */
   #isDelegated = false;
-  /** The result, kept in case that node refuses the entry. */
+  /** A successful result that is held back, and sent only if the delegation is revoked. */
   #delayedResult: AppendResult | null = null;
 
   constructor(
@@ -140,7 +148,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
     this.#entry = null;
   }
 
-  /** A client or app of this node sent it. */
+  /** Whether a client or app of this node sent it. */
   get isFromHere(): boolean {
     return typeof this.#origin === 'function';
   }
@@ -168,10 +176,11 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
 
   done(result: AppendResult): void {
     if (this.#isAnswered) return;
-    // an earlier attempt may have stored it, so try again, and do not tell the publisher that it was refused
+    // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it
+    // rejected
     const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
     const isRetryable = mayBeStored || (!result.ok && mayRetry(result.code));
-    this.#router.onReturned(this, !isRetryable);
+    this.#router.onAttemptEnded(this, !isRetryable);
     if (isRetryable && this.isFromHere) return this.#router.retryLater(this);
     this.finish(result);
   }
@@ -197,20 +206,29 @@ function mayRetry(code: string): boolean {
 
 export class PublishRouter {
   readonly #parts: RouterParts;
-  /** Publishes sent to other nodes, by request number. They are in the order of their deadlines, except for those sent again. */
+  /**
+   * Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried
+   * ones.
+   */
   readonly #forwarded = new NumberedList<RoutedPublish>();
-  /** The earliest deadline of publishes that were sent again. */
+  /** The earliest deadline among the retried publishes. */
   #retriedDueAt = Number.POSITIVE_INFINITY;
-  /** Publishes to send again, or to send once earlier ones to the same channel were answered. */
+  /** Publishes that wait for a retry, or for the answer to an earlier publish to the same channel. */
   #waiting: RoutedPublish[] = [];
   /** When to send the waiting publishes. Infinity if there are none; −1 if `tick` has yet to set the time. */
   #retryAt = Number.POSITIVE_INFINITY;
-  #tableAt = Number.NEGATIVE_INFINITY;
+  #tableChangedAt = Number.NEGATIVE_INFINITY;
   /** By channel, the number of publishes that later ones have to wait for. */
   readonly #blocked = new Map<string, number>();
-  /** The node that last answered a publish as the owner of the slot, over its current link. */
+  /**
+   * For each slot, the node that last answered a publish as its owner. The entry is removed when the link to that node
+   * changes.
+   */
   readonly #confirmedOwners = new Map<Slot, NodeId>();
-  /** For the most recent peers, a number for the current link, which changes when the link breaks or a new one opens. */
+  /**
+   * For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one
+   * opens.
+   */
   readonly #linkNumbers = new Map<NodeId, number>();
   #linkCount = 0;
 
@@ -244,7 +262,7 @@ export class PublishRouter {
     else this.#route(publish, now);
   }
 
-  /** Answered at once and never retried, so it is lost if a link breaks or the slot moves. */
+  /** An ephemeral publish is answered at once and never retried, so it is lost if a link breaks or the slot moves. */
   #publishEphemeral(request: AppendRequest, now: number): void {
     const entry = newEntry(request);
     this.#routeEphemeral(entry, request.toNode ?? null, 0, now);
@@ -272,7 +290,7 @@ export class PublishRouter {
   #onForward(from: NodeId, forward: Forward, isStale: boolean, now: number): void {
     const { req, hops, ageMs, toNode } = forward;
     const entry = readForwarded(forward.entry);
-    // a stale publish may have been stored elsewhere meanwhile. If its sender still waits, it sends it again
+    // a stale publish may have been stored elsewhere meanwhile; if its sender is still waiting, `moved` makes it retry
     if (entry === null || isStale) {
       if (req > 0) this.#parts.network.answer(from, req, entry === null ? INVALID_DATA : SLOT_MOVED, false);
       return;
@@ -285,20 +303,21 @@ export class PublishRouter {
 
   /** @throws Error if the bytes are malformed: the link is then closed */
   onAnswers(from: NodeId, bytes: Uint8Array): void {
-    const m = new AnswersReader(bytes);
-    while (m.next()) {
-      const publish = this.#forwarded.get(m.req);
+    const answers = new AnswersReader(bytes);
+    while (answers.next()) {
+      const publish = this.#forwarded.get(answers.req);
       if (publish?.sentTo !== from) continue;
-      // this node has refused to store the entry, so the owner will answer again
-      if (m.isDelegated && !this.#isStored(publish.slot, m.position)) continue;
-      this.#forwarded.delete(m.req);
-      publish.done(m.resultFor(publish.id));
+      // the acknowledgement was delegated to this node, but it has refused its copy of the entry, so the owner will
+      // answer again
+      if (answers.isDelegated && !this.#isStored(publish.slot, answers.position)) continue;
+      this.#forwarded.delete(answers.req);
+      publish.done(answers.resultFor(publish.id));
     }
   }
 
   /** The table changed, so waiting publishes are sent now. */
   onTable(now: number): void {
-    this.#tableAt = now;
+    this.#tableChangedAt = now;
     if (this.#waiting.length > 0) this.#retryAt = now;
     for (const [slot, owner] of this.#confirmedOwners)
       if (this.#parts.placement.ownerOf(slot) !== owner) this.#confirmedOwners.delete(slot);
@@ -312,15 +331,16 @@ export class PublishRouter {
     this.#block(publish.channel, 1);
   }
 
-  /** The publish was answered, or will not be. `isByOwner`: the node that answered owns the slot. */
-  onReturned(publish: RoutedPublish, isByOwner: boolean): void {
+  /** An attempt has ended, with or without an answer. `isByOwner`: the answer came from the slot's owner. */
+  onAttemptEnded(publish: RoutedPublish, isByOwner: boolean): void {
     if (!isByOwner) this.#confirmedOwners.delete(publish.slot);
     if (!publish.isOwnerUncertain) return;
     publish.isOwnerUncertain = false;
     const owner = this.#parts.placement.ownerOf(publish.slot);
     if (isByOwner && owner !== undefined && owner === publish.owner) this.#confirmedOwners.set(publish.slot, owner);
     this.#block(publish.channel, -1);
-    if (isByOwner ? this.#waiting.length > 0 : owner !== publish.owner) this.#retryAt = 0;
+    const shouldRetryNow = isByOwner ? this.#waiting.length > 0 : owner !== publish.owner;
+    if (shouldRetryNow) this.#retryAt = 0;
   }
 
   /** Adds `change` to the number of publishes that later ones to the channel have to wait for. */
@@ -338,14 +358,17 @@ export class PublishRouter {
     this.onPeerGone(peer);
   }
 
-  /** The peer will not answer. Publishes in flight to it may be stored or not, and are sent again with the same id. */
+  /** The peer will not answer. Publishes in flight to it may or may not be stored, and are retried with the same id. */
   onPeerGone(peer: NodeId): void {
     for (const [slot, owner] of this.#confirmedOwners) if (owner === peer) this.#confirmedOwners.delete(slot);
     for (const [req, publish] of this.#forwarded) {
       if (publish.sentTo === peer) {
         this.#forwarded.delete(req);
         publish.done(SLOT_MOVED);
-      } else if (publish.owner === peer) this.#markUncertain(publish); // later ones may go straight to the owner and overtake it
+      } else if (publish.owner === peer) {
+        // this one is being relayed, and later ones could overtake it by going straight to the owner
+        this.#markUncertain(publish);
+      }
     }
   }
 
@@ -354,7 +377,7 @@ export class PublishRouter {
     if (to.linkNumber === this.#linkNumberOf(to.from)) this.#parts.network.answer(to.from, to.req, result, isDelegated);
   }
 
-  /** Ends all publishes that wait here, as if their deadlines had passed. */
+  /** Times out all publishes that are waiting or in flight. */
   expireAll(): void {
     this.tick(Number.POSITIVE_INFINITY);
     this.#retriedDueAt = Number.POSITIVE_INFINITY;
@@ -376,14 +399,14 @@ export class PublishRouter {
     for (const [req, publish] of this.#forwarded) {
       if (publish.deadlineAt > now) break;
       this.#forwarded.delete(req);
-      this.onReturned(publish, false);
+      this.onAttemptEnded(publish, false);
       publish.finish(TIMED_OUT);
     }
     if (now >= this.#retriedDueAt) this.#expireRetried(now);
     if (this.#waiting.length === 0) this.#retryAt = Number.POSITIVE_INFINITY;
-    if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableAt);
+    if (this.#retryAt < 0) this.#retryAt = now + Math.min(ROUTING_LIMITS.retryMs, 1 + now - this.#tableChangedAt);
     if (now < this.#retryAt) return;
-    // a refused publish is older than those that have waited for its answer, even if they arrived in the same moment
+    // oldest first; at equal deadlines, a refused publish goes before those that have waited for its answer
     const waiting = this.#waiting.sort((a, b) => a.deadlineAt - b.deadlineAt || b.attempts - a.attempts);
     this.#waiting = [];
     this.#retryAt = Number.POSITIVE_INFINITY;
@@ -402,7 +425,7 @@ export class PublishRouter {
     }
   }
 
-  /** Publishes that were sent again are not in the order of their deadlines, so this looks at all of them. */
+  /** Retried publishes are not in the order of their deadlines, so this scans all publishes in flight. */
   #expireRetried(now: number): void {
     let dueAt = Number.POSITIVE_INFINITY;
     for (const [req, publish] of this.#forwarded) {
@@ -411,10 +434,10 @@ export class PublishRouter {
         continue;
       }
       this.#forwarded.delete(req);
-      this.onReturned(publish, false);
+      this.onAttemptEnded(publish, false);
       publish.finish(TIMED_OUT);
     }
-    // those that are due soon expire together
+    // scan at most once per `retryMs`
     this.#retriedDueAt = Math.max(dueAt, now + ROUTING_LIMITS.retryMs);
   }
 
@@ -442,7 +465,7 @@ export class PublishRouter {
     publish.onForwarded(to, owner);
     if (this.#confirmedOwners.get(publish.slot) !== owner) this.#markUncertain(publish);
     const req = this.#forwarded.add(publish);
-    // a publisher may name any age, and the peer would close the link at a number that is not exact
+    // the age comes from the publisher and may be any number, but the peer closes the link unless it is a safe integer
     const ageMs = Math.min(Math.max(0, Math.round(now - publish.firstTriedAt)), Number.MAX_SAFE_INTEGER);
     this.#parts.network.forward(to, { req, hops: publish.hops + 1, ageMs, toNode: null, entry: publish });
   }
