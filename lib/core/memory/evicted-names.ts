@@ -1,12 +1,12 @@
 /**
- * Remembers in constant memory which channels have lost messages because a node was full, so that one which was forgotten
- * does not look new. It is a Bloom filter: it never misses such a channel, but may take another for one. Each slot has its
- * own part, which goes with the slot to new copies.
+ * Remembers, in constant memory, which channels have lost messages because a node was full, so that an evicted channel
+ * does not look new. It is a Bloom filter, so it has false positives but no false negatives. Each slot has its own part
+ * of the filter, which is sent with the slot to new copies.
  */
 import type { Slot } from '../../wire/ids.js';
 import { hash32 } from '../../wire/slot.js';
 
-/** With 4 MiB and a million names in a period, one other name in 1,400 is mistaken for one of them. */
+/** With 4 MiB and a million names in a period, the false positive rate is 1 in 1,400. */
 const BITS_PER_NAME = 3;
 const SLOT_BYTES_MIN = 8;
 const SLOT_BYTES_MAX = 16 * 1024;
@@ -15,7 +15,7 @@ export class EvictedNames {
   readonly #slots: number;
   /** A power of two, so that the parts of nodes with different amounts of memory can be merged. */
   readonly #slotBytes: number;
-  /** The filters of this period and of the previous one; null if nothing was evicted in it. */
+  /** The filters of the current and the previous period; null for a period in which nothing was evicted. */
   #filters: [Uint8Array | null, Uint8Array | null] = [null, null];
   #period: number | null = null;
 

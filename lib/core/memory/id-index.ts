@@ -1,11 +1,14 @@
 /**
- * Finds the stamps of a long channel's entries by their ids. Entries only ever leave a channel at its old end, so the index is
- * a list of hash tables of fixed size: new ids go into the last one, and the first is freed once its entries are removed.
- * Nothing is ever rehashed or deleted singly. An id takes 20 bytes.
+ * Finds the stamps of a long channel's entries by their ids. Entries only leave a channel at its old end, so the index
+ * is a list of fixed-size hash tables: new ids go into the last one, and the first is freed once its entries are
+ * removed. Nothing is ever rehashed or deleted individually. An id takes 20 bytes.
  */
 import { hash32 } from '../../wire/slot.js';
 
-/** A new table has room for this share of the channel. More tables make a search slower, and larger ones are freed later. */
+/**
+ * A new table has room for this share of the channel's entries. Smaller tables slow down a search; larger ones are
+ * freed later.
+ */
 const TABLE_SHARE = 1 / 4;
 const TABLE_IDS_MIN = 32;
 
@@ -77,7 +80,10 @@ export class IdIndex {
     table.add(hash32(id) >>> 0, hashOfUser(user), stamp);
   }
 
-  /** The stamps of all entries with this id, of one user or of any. Some may be of removed entries, and a few of other ids. */
+  /**
+   * The stamps of all entries with this id, optionally only those of `user`. May include removed entries and hash
+   * collisions.
+   */
   stampsOf(id: string, user?: string): number[] {
     const stamps: number[] = [];
     const hash = hash32(id) >>> 0;

@@ -8,21 +8,24 @@ import { hash32 } from '../../wire/slot.js';
 
 const SIZE_INITIAL = 64;
 
-/** Once the table has grown, each `add` moves this many of its old places. With 2 or more, all move before it grows again. */
+/**
+ * After the table has grown, each `add` migrates this many old buckets. With 2 or more, all migrate before it grows
+ * again.
+ */
 const MOVED_PER_ADD = 4;
 
-/** Replaces a hash that was deleted from the previous table, because a search must not stop there. */
+/** A tombstone for a hash that was deleted from the previous table, because a search must not stop there. */
 const DELETED = -1;
 
-/** An empty table. */
+/** Stands in for the previous table when no migration is in progress. */
 const NOTHING_TO_MOVE = new Float64Array(1);
 
 /** A set of numbers above 0, as a hash table with linear probing. */
 class HashSet {
-  #places = new Float64Array(SIZE_INITIAL);
+  #buckets = new Float64Array(SIZE_INITIAL);
   /** The table before it grew. Its hashes move a few at a time, because moving millions at once would block the event loop. */
   #previous = NOTHING_TO_MOVE;
-  /** The hashes at this many places of the previous table have moved. */
+  /** The number of buckets of the previous table that have been migrated. */
   #moved = 0;
   #size = 0;
 
@@ -31,37 +34,37 @@ class HashSet {
   }
 
   has(hash: number): boolean {
-    return this.#places[placeOf(hash, this.#places)] !== 0 || this.#previous[placeOf(hash, this.#previous)] !== 0;
+    return this.#buckets[bucketOf(hash, this.#buckets)] !== 0 || this.#previous[bucketOf(hash, this.#previous)] !== 0;
   }
 
   add(hash: number): void {
     if (this.#previous !== NOTHING_TO_MOVE) this.#moveSome();
     if (this.has(hash)) return;
-    if (++this.#size * 3 > this.#places.length * 2) {
-      this.#previous = this.#places;
-      this.#places = new Float64Array(this.#previous.length * 2);
+    if (++this.#size * 3 > this.#buckets.length * 2) {
+      this.#previous = this.#buckets;
+      this.#buckets = new Float64Array(this.#previous.length * 2);
       this.#moved = 0;
     }
-    this.#places[placeOf(hash, this.#places)] = hash;
+    this.#buckets[bucketOf(hash, this.#buckets)] = hash;
   }
 
   delete(hash: number): void {
     if (!this.has(hash)) return;
     this.#size--;
-    const oldPlace = placeOf(hash, this.#previous);
-    if (this.#previous[oldPlace] !== 0) this.#previous[oldPlace] = DELETED;
-    const places = this.#places;
-    const mask = places.length - 1;
-    let free = placeOf(hash, places);
-    if (places[free] === 0) return;
-    // move later hashes into the free place, so that a search can still stop at the first free place
-    for (let at = (free + 1) & mask; places[at] !== 0; at = (at + 1) & mask) {
-      const ideal = places[at]! & mask;
+    const oldBucket = bucketOf(hash, this.#previous);
+    if (this.#previous[oldBucket] !== 0) this.#previous[oldBucket] = DELETED;
+    const buckets = this.#buckets;
+    const mask = buckets.length - 1;
+    let free = bucketOf(hash, buckets);
+    if (buckets[free] === 0) return;
+    // move later hashes into the free bucket, so that a search can still stop at the first free one
+    for (let at = (free + 1) & mask; buckets[at] !== 0; at = (at + 1) & mask) {
+      const ideal = buckets[at]! & mask;
       if (((at - ideal) & mask) < ((at - free) & mask)) continue;
-      places[free] = places[at]!;
+      buckets[free] = buckets[at]!;
       free = at;
     }
-    places[free] = 0;
+    buckets[free] = 0;
   }
 
   /** The hashes also stay in the previous table, so that searches there still work. */
@@ -69,17 +72,17 @@ class HashSet {
     const previous = this.#previous;
     for (let i = 0; i < MOVED_PER_ADD; i++) {
       const hash = previous[this.#moved++]!;
-      if (hash > 0) this.#places[placeOf(hash, this.#places)] = hash;
+      if (hash > 0) this.#buckets[bucketOf(hash, this.#buckets)] = hash;
     }
     if (this.#moved === previous.length) this.#previous = NOTHING_TO_MOVE;
   }
 }
 
-/** Where the hash is, or the free place where it would be. */
-function placeOf(hash: number, places: Float64Array): number {
-  const mask = places.length - 1;
+/** The bucket that holds the hash, or the free bucket where it would go. */
+function bucketOf(hash: number, buckets: Float64Array): number {
+  const mask = buckets.length - 1;
   let at = hash & mask;
-  while (places[at] !== 0 && places[at] !== hash) at = (at + 1) & mask;
+  while (buckets[at] !== 0 && buckets[at] !== hash) at = (at + 1) & mask;
   return at;
 }
 
@@ -113,8 +116,8 @@ export class RecentIds {
 /** The ids that apps chose for the messages in history, and for those that were removed recently. */
 export class KnownIds {
   readonly #held = new HashSet();
-  /** For the few ids that several messages in history have: how many have them besides the first. */
-  readonly #further = new Map<number, number>();
+  /** For the few ids that several messages in history share: the number of those messages, minus one. */
+  readonly #duplicates = new Map<number, number>();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
 
@@ -131,16 +134,16 @@ export class KnownIds {
     this.#held.add(hash);
   }
 
-  /** One more message in history has this id, which so stays taken when the first is removed. */
+  /** One more message in history has this id, so the id stays taken when the first of them is removed. */
   addFurther(hash: number): void {
-    this.#further.set(hash, (this.#further.get(hash) ?? 0) + 1);
+    this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
   }
 
   delete(hash: number): void {
-    const further = this.#further.size === 0 ? undefined : this.#further.get(hash);
-    if (further === undefined) this.#held.delete(hash);
-    else if (further === 1) this.#further.delete(hash);
-    else this.#further.set(hash, further - 1);
+    const duplicates = this.#duplicates.size === 0 ? undefined : this.#duplicates.get(hash);
+    if (duplicates === undefined) this.#held.delete(hash);
+    else if (duplicates === 1) this.#duplicates.delete(hash);
+    else this.#duplicates.set(hash, duplicates - 1);
   }
 
   markRemoved(hash: number): void {
@@ -159,7 +162,10 @@ export class KnownIds {
   }
 }
 
-/** Never 0. The same `id` has a different hash for each user, channel and seed. With a new seed, all ids are new. Nodes exchange and store these hashes, so they must not change. */
+/**
+ * Never 0. The same `id` has a different hash for each user, channel and seed, so a new seed makes all ids new. Nodes
+ * exchange and store these hashes, so the function must not change.
+ */
 export function hashOfId(channel: string, user: string, id: string, seed = 1): number {
   const low = hash32(id, hash32(user, hash32(channel, seed)));
   const high = hash32(id, low) & 0x1f_ffff;

@@ -1,7 +1,8 @@
 /**
- * A list of items with the numbers 1, 2, 3 …, any of which may be deleted. Use it for thousands of short-lived items per second.
- * A Map or Set that is filled and emptied all the time keeps its former items in memory until the next major GC: V8 links each
- * table that it has outgrown to the next one. Once the first is in the old generation, it keeps all later ones and their items.
+ * A list of items with the numbers 1, 2, 3 …, any of which may be deleted. Use it for thousands of short-lived items
+ * per second. A Map or Set that is constantly filled and emptied retains its former items until the next major GC,
+ * because V8 links each outgrown table to the next one. Once one table is in the old generation, it keeps all later
+ * ones and their items alive.
  */
 
 /** The array is compacted once this many items at its front, and at least half of it, are deleted. */

@@ -1,6 +1,6 @@
 /**
- * The ids that each slot has lost to retention just now, as hashes (known-ids.ts). A copy that misses those messages gets their
- * ids, or it would store a retry of one as a new message when it becomes the owner.
+ * The hashes (known-ids.ts) of the ids that retention has recently removed from each slot. A copy that never got those
+ * messages gets their ids instead. Otherwise, once it is the owner, it would store a retry of one as a new message.
  */
 import type { Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';

@@ -23,9 +23,9 @@ const ADDRESSES_PER_SEGMENT = 2 ** 20;
 const SEGMENT_BYTES_INITIAL = 16 * 1024;
 const SEGMENT_BYTES = 256 * 1024;
 /**
- * V8 marks its whole heap each time a few MB of buffers were allocated, unless they are shared. So only one segment in this
- * many is an ordinary buffer: at 10,000 messages/s a node then stops for 5 to 20 ms every 10 s instead of every 3 s. The number
- * must stay small, because V8 frees removed segments only after it has marked its heap.
+ * V8 starts a major GC each time a few MB of buffers have been allocated, but does not count a `SharedArrayBuffer`. So
+ * only one segment in this many is an ordinary buffer: at 10,000 messages/s a node then pauses for 5 to 20 ms every 10
+ * s instead of every 3 s. The number must stay small, because only a major GC frees removed segments.
  */
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 /** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
@@ -68,7 +68,7 @@ export class Segments {
     return this.#bytes;
   }
 
-  /** Bytes of removed entries that cannot be freed, because their segments hold others. */
+  /** Bytes of removed entries that cannot be freed, because their segments still hold other entries. */
   get wastedBytes(): number {
     const open = this.#open.end - this.#open.heldBytes;
     const openForMoved = (this.#openForMoved?.end ?? 0) - (this.#openForMoved?.heldBytes ?? 0);
@@ -128,7 +128,7 @@ export class Segments {
     return sAt(this.segmentOf(address)!.buffer, offsetOf(address));
   }
 
-  /** Whether the entry comes before this place in the order of its channel: by stamp, then by log. */
+  /** Whether the entry comes before (`stamp`, `log`) in the order of its channel, which is by stamp and then by log. */
   isBefore(address: number, stamp: number, log: LogId): boolean {
     const segment = this.segmentOf(address)!;
     const at = offsetOf(address);
@@ -165,7 +165,7 @@ export class Segments {
       yield* this.#addressesIn(next.number);
   }
 
-  /** The segment that follows this one, if they are ordered by the stamp of their first entry, and then by number. */
+  /** The next segment after the given one, in the order of their first entries' stamps, and then of their numbers. */
   #nextOldest(afterStamp: number, afterNumber: number): { readonly stamp: number; readonly number: number } | null {
     let oldest: { stamp: number; number: number } | null = null;
     for (const segment of this.#segments) {
@@ -196,7 +196,7 @@ export class Segments {
     return -1;
   }
 
-  /** Frees the emptiest segment by moving its entries. Yields after each. */
+  /** Frees the emptiest segment by moving its entries to another. Yields after each entry. */
   *clean(onMoved: (from: number, to: number) => void): Generator<void> {
     let emptiest: Segment | null = null;
     for (const segment of this.#segments) {

@@ -3,7 +3,7 @@
 const BLOCK_MAX = 256;
 
 export class SortedList<T> {
-  /** None is empty. */
+  /** No block is empty. */
   readonly #blocks: T[][] = [];
   readonly #compare: (a: T, b: T) => number;
 
@@ -31,14 +31,17 @@ export class SortedList<T> {
     const [at, index] = this.#find((other) => this.#compare(other, item) >= 0);
     const block = this.#blocks[at]!;
     block.splice(index, 1);
-    // without merging, the few items that stay for long would each end up in a block of their own
+    // merge small blocks, or the few long-lived items would each end up in a block of their own
     const before = this.#blocks[at - 1];
     if (block.length > 0 && (before === undefined || before.length + block.length > BLOCK_MAX / 2)) return;
     before?.push(...block);
     this.#blocks.splice(at, 1);
   }
 
-  /** The items from the first for which `isReached` is true, as it must be for all later ones. The caller may replace each. */
+  /**
+   * Iterates from the first item that satisfies `isReached`, which must also hold for all later items. The caller may
+   * replace the current item while iterating.
+   */
   *from(isReached: (item: T) => boolean): Generator<T, void> {
     for (let [at, index] = this.#find(isReached); at < this.#blocks.length; ) {
       const items = this.#blocks[at]!.slice(index);

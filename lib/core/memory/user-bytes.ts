@@ -35,7 +35,7 @@ export class UserBytes {
     return this.#bytes[key]! > this.#bytesMax;
   }
 
-  /** Their keys, the heaviest first. */
+  /** The keys of the heavy users, heaviest first. */
   heavyUsers(): number[] {
     return [...this.#heavy].sort((a, b) => this.#bytes[b]! - this.#bytes[a]!);
   }

@@ -1,7 +1,7 @@
 /**
- * How many nodes the cluster needs. Every node gets the load of all others, and computes two numbers over time: how many
- * nodes were needed for `riseMs` without a break, which ignores a burst of reconnecting clients, and how many would have
- * been enough, with some room. It keeps the highest value of each in the last `fallMs`. Nodes exchange these numbers too and use
+ * How many nodes the cluster needs. Every node gets the load of all others, and computes two numbers: how many nodes
+ * were needed throughout `riseMs`, which ignores a burst of reconnecting clients, and how many would have been enough,
+ * with some headroom. It keeps the highest value of each in the last `fallMs`. Nodes exchange these numbers too and use
  * the highest, so that all nodes, even one that has just joined, give the same answer.
  */
 import type { NodeId } from '../../wire/ids.js';
@@ -26,11 +26,11 @@ export class ClusterLoad {
   readonly #options: ScalingOptions;
   readonly #copies: number;
   readonly #reports = new Map<NodeId, LoadReport>();
-  /** Numbers of nodes needed, negated, so that their maximum stands for the lowest one in the last `riseMs`. */
+  /** A sliding minimum of the nodes needed in the last `riseMs`, kept as the maximum of the negated numbers. */
   readonly #needed: SlidingMax;
-  /** The highest of these lowest numbers in the last `fallMs`. */
+  /** The highest value of that minimum in the last `fallMs`. */
   readonly #lasting: SlidingMax;
-  /** The number of nodes that would have been enough, with some room, during all of the last `fallMs`. */
+  /** The number of nodes that would have been enough, with some headroom, throughout the last `fallMs`. */
   readonly #enough: SlidingMax;
   #ownCounts = { nodesNeeded: 0, nodesEnough: 0 };
   #recordedSince = Number.POSITIVE_INFINITY;
@@ -54,7 +54,10 @@ export class ClusterLoad {
     if (report !== null) this.#reports.set(from, report);
   }
 
-  /** This node's report for the others. `used`: in absolute numbers. `loadedNodes`: all that share the load, also this one. */
+  /**
+   * This node's report for the others. `used` is in absolute numbers. `loadedNodes`: the nodes that share the load,
+   * including this one.
+   */
   report(used: NodeUse, loadedNodes: readonly NodeId[], now: number): LoadReport {
     const { targets } = this.#options;
     const use = {
@@ -77,7 +80,8 @@ export class ClusterLoad {
     const reports = live.flatMap((id) => this.#reports.get(id) ?? []);
     const atLeast = Math.max(1, ...reports.map((report) => report.nodesNeeded));
     const enough = Math.max(0, ...reports.map((report) => report.nodesEnough));
-    // the current number of nodes, unless the load needs more, or fewer were `enough` for long (0: not known yet)
+    // keep the current size, unless the load needs more, or fewer have been enough for `fallMs` (`enough` is 0 until
+    // that is known)
     const needed = Math.max(atLeast, enough === 0 ? live.length : Math.min(live.length, enough));
     const uses = reports.map((report) => report.use);
     const finding = { nodes: needed, uses, live: live.length, copies: this.#copies };

@@ -18,7 +18,7 @@ const NAMES: Readonly<Record<Resource, string>> = {
   history: 'memory for history',
 };
 
-/** `nodesMin`: fewer nodes are never called enough. */
+/** `nodesMin`: the text never suggests fewer nodes than this. */
 export function explain(finding: Finding, nodesMin = 1): string {
   if (finding.live === 0) return 'all nodes have failed or are leaving';
   return `${summary(finding, nodesMin)}: ${fullestText(finding.uses)}`;

@@ -1,6 +1,6 @@
 /**
  * How many nodes a load needs. Each node reports its use of each resource as a fraction of its own target, so the uses of nodes
- * of different sizes can be added: a sum of 3.2 needs four nodes. Changes over time are for cluster-load.ts.
+ * of different sizes can be added: a sum of 3.2 needs four nodes. cluster-load.ts smooths this over time.
  */
 import { LIMITS } from '../../wire/limits.js';
 import type { NodeUse } from '../../wire/load-report.js';

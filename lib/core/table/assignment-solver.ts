@@ -27,9 +27,9 @@ export function* solveAssignment(input: AssignmentProblem): Steps<Assignment | u
 const NONE = -1;
 
 /**
- * Each node gets exactly `high` items: real slots, and at most high − low blanks, which cost nothing. So it also has at least
- * `low` slots, and there is only one kind of step: push items from nodes with too many to nodes with room. A blank can move from
- * any node to any other through a hub, which is one more node in the search.
+ * Each node gets exactly `high` items: real slots, and at most high − low blanks (dummy items that cost nothing). So it
+ * also has at least `low` slots, and there is only one kind of step: push items from nodes with too many to nodes with
+ * room. A blank can move from any node to any other through a hub, which is an extra node in the search.
  */
 class Solver {
   readonly owners: Int16Array;
@@ -80,7 +80,10 @@ class Solver {
     this.prices = prices;
   }
 
-  /** Gives each slot to its cheapest node, whatever the bounds are. The last slot comes first, so that each list is in ascending order. */
+  /**
+   * Gives each slot to its cheapest node, ignoring the bounds. Goes backwards, so that each node's list is in ascending
+   * order.
+   */
   *assignCheapest(): Steps<void> {
     const { slots, depth, nodes, costs, bounds } = this.#input;
     yield* overSlots(slots, depth, (from, to) => {
@@ -130,7 +133,10 @@ class Solver {
     return left;
   }
 
-  /** Pushes items from nodes with too many to nodes with room, along the cheapest chains. Returns false if there is none. */
+  /**
+   * Pushes items from nodes with too many to nodes with room, along the cheapest paths. Returns false if a path is
+   * missing.
+   */
   *pushExcess(): Steps<boolean> {
     const { slots, depth } = this.#input;
     for (let source = 0; source < this.#hub; source++) {
@@ -148,7 +154,10 @@ class Solver {
     return true;
   }
 
-  /** Whether no slot can be cheaper on a node outside its candidates, where it costs at least as much as on the last of them. */
+  /**
+   * Whether no slot could be cheaper on a node outside its candidates. Any such node costs at least as much as the last
+   * candidate.
+   */
   provesOptimal(): boolean {
     const { slots, stride, depth, costs } = this.#input;
     // all nodes are candidates
@@ -219,7 +228,8 @@ class Solver {
     let bound = target === NONE ? Number.POSITIVE_INFINITY : this.#distances[target]!;
     for (const withRoom of [true, false]) {
       for (let other = 0; other < hub; other++) {
-        if (this.#room[other]! > 0 !== withRoom || this.#blanks[other]! >= this.#blanksMax[other]!) continue;
+        const hasRoom = this.#room[other]! > 0;
+        if (hasRoom !== withRoom || this.#blanks[other]! >= this.#blanksMax[other]!) continue;
         const distance = base + this.prices[other]!;
         if (distance >= bound || distance >= this.#distances[other]!) continue;
         this.#reach(other, distance, NONE, hub);

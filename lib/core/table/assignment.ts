@@ -18,7 +18,7 @@ export interface LoadBounds {
   /** The node's exact share, minus and plus the tolerance. */
   readonly exactLow: Float64Array;
   readonly exactHigh: Float64Array;
-  /** How much to raise the node's price for each slot that it has too many. */
+  /** How much to raise the node's price for each excess slot. */
   readonly priceSteps: Float64Array;
 }
 

@@ -100,8 +100,8 @@ export class CandidateLists {
   }
 
   /**
-   * A list with all nodes and room for more accepts any new node. Others only accept nodes that come before their last entry. If
-   * all their nodes are gone, they accept none (−1) and are rebuilt.
+   * A list that has all nodes and room for more accepts any new node. Other lists only accept a node that comes before
+   * their last entry. A list whose nodes are all gone accepts none (−1), and is rebuilt.
    */
   #setCeiling(slot: number, isComplete: boolean): void {
     const length = this.#lengths[slot]!;

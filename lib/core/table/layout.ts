@@ -16,7 +16,7 @@ import { ZoneInterleaver } from './zones.js';
  * suffice to prove the assignment optimal, it gets twice as many. That is rare unless each node has only a few slots.
  */
 const DEPTH_INITIAL = 16;
-/** While nodes join or leave, a node uses up to four tables in turn, see placement.ts. */
+/** While nodes join or leave, a node alternates between up to four tables (placement.ts). */
 const LAYOUTS_KEPT = 4;
 
 export interface Layout {
@@ -29,10 +29,13 @@ export interface Layout {
 export class LayoutCache {
   #candidates: CandidateLists | undefined;
   readonly #layouts = new Map<string, Layout>();
-  /** The lists serve one computation at a time. A caller that needs another layout finishes this one first. */
+  /**
+   * The layout being computed. The candidate lists are shared, so a caller that needs another layout finishes this one
+   * first.
+   */
   #computation: Steps<void> | null = null;
 
-  /** `key` is a text that differs whenever `parameters` or `members` do, apart from who is live. */
+  /** `key` must change whenever `parameters` or `members` change, except for the members' `live`. */
   *layout(parameters: TableParameters, members: readonly TableMember[], key: string): Steps<Layout> {
     while (!this.#layouts.has(key)) {
       this.#computation ??= this.#compute(parameters, members, key);
@@ -89,7 +92,7 @@ function* firstNodesOf(
   yield* overSlots(slots, depth + count, (from, to) => {
     for (let slot = from; slot < to; slot++) {
       let prefix = ranking.candidatePrefix(slot);
-      // too short if the next zone has no candidate left; then take the first longer beginning that suffices
+      // the prefix is too short if the next zone has no candidate left; then take the first longer prefix that suffices
       if (prefix.length < count) for (prefix of ranking.longerPrefixes(slot)) if (prefix.length >= count) break;
       for (let i = 0; i < count; i++) firstNodes[slot * copies + i] = prefix[i]!;
     }

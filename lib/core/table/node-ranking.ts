@@ -2,9 +2,10 @@
  * For each slot, the order in which nodes replace each other when some fail. It only depends on the provisioned members: those
  * with a place in the table, including failed ones.
  *
- * Base order: the assigned owner, then the slot's other candidates (its cheapest nodes), then all others, both by cost + price.
- * The cost comes from a hash of node and slot; the price is higher if too many slots prefer the node (docs/design/table.md). Then zones are
- * interleaved (zones.ts). Because the order is fixed, a crash moves only the slots of the dead node, each to the next node.
+ * Base order: the assigned owner, then the slot's other candidates (its cheapest nodes), then all others, both by cost
+ * + price. The cost comes from a hash of node and slot; the price is higher if too many slots prefer the node
+ * (docs/design/table.md). Then zones are interleaved (zones.ts). Because the order is fixed, a crash moves only the
+ * slots of the dead node, each to the next node.
  */
 import type { Assignment, AssignmentProblem } from './assignment.js';
 import type { CandidateLists } from './candidates.js';
@@ -52,7 +53,7 @@ export class NodeRanking {
   readonly #depth: number;
   /** slots × depth: the candidates of each slot in base order. */
   readonly #base: Int16Array;
-  /** The results of `candidatePrefix`, by their length. They share their memory. */
+  /** Views of one scratch array, indexed by length, so that `candidatePrefix` allocates nothing. */
   readonly #prefixes: readonly Int16Array[];
 
   /** `base`: the result of `baseOrders`. */
@@ -67,16 +68,21 @@ export class NodeRanking {
     this.#prefixes = Array.from({ length: this.#depth + 1 }, (_, length) => scratch.subarray(0, length));
   }
 
-  /** The beginning of the slot's order, as far as its candidates determine it. It is cheap, but the next call overwrites it. */
+  /**
+   * The prefix of the slot's order that its candidates determine. It is cheap to compute, but the next call overwrites
+   * it.
+   */
   candidatePrefix(slot: number): Int16Array {
     const out = this.#prefixes[this.#depth]!;
     return this.#prefixes[this.interleaver.interleave(this.#base, slot * this.#depth, this.#depth, out)]!;
   }
 
-  /** Longer and longer beginnings of the order, each slower to compute than the one before. The last is the whole order. */
+  /**
+   * Ever longer prefixes of the slot's order, each slower to compute than the one before. The last is the whole order.
+   */
   *longerPrefixes(slot: number): Generator<Int16Array> {
     const candidates = this.#base.subarray(slot * this.#depth, (slot + 1) * this.#depth);
-    // `candidatePrefix` ends before any zone comes twice if a zone has no candidate, so first add all nodes of such zones
+    // if a zone has no candidate, `candidatePrefix` ends before any zone repeats, so first add all nodes of such zones
     const otherZones = this.interleaver.nodesOfOtherZones(candidates);
     if (otherZones.length > 0) yield this.#orderWith(slot, candidates, otherZones, otherZones.length);
     const others = this.#nodesExcept(candidates);
@@ -97,7 +103,7 @@ export class NodeRanking {
     return others;
   }
 
-  /** The beginning of the order, as far as the candidates and the `count` cheapest of the other nodes determine it. */
+  /** The prefix of the order that the candidates and the `count` cheapest of the `others` determine. */
   #orderWith(slot: number, candidates: Int16Array, others: readonly number[], count: number): Int16Array {
     const base = new Int16Array(candidates.length + count);
     const values = new Float64Array(base.length);

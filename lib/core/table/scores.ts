@@ -64,7 +64,7 @@ export class Scores {
     }
   }
 
-  /** The stratum from which the node's cost for the slot comes: for one node, a different stratum for each slot. */
+  /** The stratum of the node's cost for this slot. For one node, each slot has a different stratum. */
   stratum(keys: ScoreKeys, slot: number): number {
     const mask = this.slots - 1;
     let x = slot;
@@ -85,9 +85,9 @@ export class Scores {
   }
 
   /**
-   * Calls `visit` for every slot in the range whose cost on the node is at most `ceilings[slot]`. This is the inner loop when a table is
-   * built without a cache (slots × nodes), so it has an unrolled copy of `stratum`. The stratum alone rules out most slots, and
-   * only the others need the hash for the fraction.
+   * Calls `visit` for every slot in the range whose cost on the node is at most `ceilings[slot]`. This is the inner
+   * loop when a table is built without a cache (slots × nodes), so it has an unrolled copy of `stratum`. The stratum
+   * alone rules out most slots, and only the others need the hash for the fraction.
    */
   eachBelow(
     keys: ScoreKeys,

@@ -1,4 +1,7 @@
-/** A table takes tens of milliseconds to compute, so that is done in steps. A node that serves runs them in slices (../slices.ts). */
+/**
+ * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time
+ * (../slices.ts).
+ */
 
 /** Yields the cost of each step, and returns the result. */
 export type Steps<T> = Generator<number, T>;
@@ -8,7 +11,10 @@ const ENTRIES_PER_STEP = 2_048;
 /** Looking at this many entries takes about a microsecond, the unit of cost. */
 export const ENTRIES_PER_COST = 16;
 
-/** Calls `visit` for one range of slots after the other. `entries`: how many it looks at for each slot. */
+/**
+ * Calls `visit` for consecutive ranges of slots, one range per step. `entries`: how many entries `visit` reads for each
+ * slot.
+ */
 export function* overSlots(slots: number, entries: number, visit: (from: number, to: number) => void): Steps<void> {
   const length = Math.ceil(ENTRIES_PER_STEP / Math.max(1, entries));
   for (let from = 0; from < slots; from += length) {

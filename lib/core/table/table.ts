@@ -127,7 +127,10 @@ export class Table {
     return this.#idsOf(this.holders, slot * copies, (slot + 1) * copies);
   }
 
-  /** All members, live or not; the first live one owns the slot. It is slow, so use it only for single slots. */
+  /**
+   * All members, live or not, in the slot's order; the first live one owns the slot. It is slow, so use it only for
+   * single slots.
+   */
   orderOf(slot: Slot): NodeId[] {
     return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));
   }
@@ -157,7 +160,7 @@ function* fillHolders({ parameters, members, owners, holders }: Table, { ranking
         count++;
       }
       if (count < holderCount) {
-        // the beginning of the order is cheap to compute, and nearly always long enough
+        // a prefix of the order is cheap to compute, and nearly always long enough
         if (!choice.choose(ranking.candidatePrefix(slot)))
           for (const prefix of ranking.longerPrefixes(slot)) if (choice.choose(prefix)) break;
         holders.set(choice.nodes, start);
@@ -181,7 +184,7 @@ class HolderChoice {
     this.#liveZoneCount = new Set(zones.filter((_, node) => live[node] === 1)).size;
   }
 
-  /** Fills `nodes`. Returns false if `order`, the beginning of the slot's order, is too short for that. */
+  /** Fills `nodes`. Returns false if `order`, a prefix of the slot's order, is too short for that. */
   choose(order: Int16Array): boolean {
     const { nodes } = this;
     let zonesUsed = 0;

@@ -39,8 +39,8 @@ export class ZoneInterleaver {
 
   /**
    * Interleaves base[start] … base[start + length − 1] into `out`, and returns how many nodes it has written. It stops when
-   * `out` is full, or when a node that is missing in `base` could come next. Of a zone, `base` may have all nodes, only the
-   * first ones, or none.
+   * `out` is full, or when a node that is missing from `base` could come next. For each zone, `base` may have all of
+   * its nodes, only the first ones, or none.
    */
   interleave(base: ArrayLike<number>, start: number, length: number, out: Int16Array): number {
     const appeared = this.#arrange(base, start, length);
@@ -62,7 +62,7 @@ export class ZoneInterleaver {
     return count;
   }
 
-  /** All nodes of the zones in which none of `nodes` is, in ascending order. */
+  /** All nodes of the zones that contain none of `nodes`, in ascending order. */
   nodesOfOtherZones(nodes: ArrayLike<number>): number[] {
     if (this.#arrange(nodes, 0, nodes.length) === this.#nodesByZone.length) return [];
     const absent = this.#nodesByZone.filter((_, zone) => this.#seenIn[zone] !== this.#pass);
