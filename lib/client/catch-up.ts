@@ -1,7 +1,7 @@
 /**
- * Serves a subscription that is not where the client is in the channel: it began elsewhere, or its iterator was too slow. It
- * first gets the missing messages from the history, and then those that arrived meanwhile. A `ChannelReader` of its own drops
- * the messages that it already has, or that lie before its start.
+ * Serves a subscription whose position in the channel differs from the client's, because it began elsewhere or its
+ * iterator was too slow. It first gets the missing messages from the history, and then those that arrived meanwhile.
+ * Its own `ChannelReader` drops the messages that it already has, or that lie before its start.
  */
 import { isStartWord } from '../wire/after.js';
 import type { After, ListedDeletion, WireMessage } from '../wire/client.js';
@@ -15,7 +15,7 @@ import { type ChannelReader, forApplication } from './core/reader.js';
 import type { ClientCalls, Subscribed, Subscription } from './subscription.js';
 
 export class CatchUp {
-  /** The subscription knows where it begins, so it gets every message that is published from now on. */
+  /** True once the subscription's start is fixed, so that it gets every message that is published from now on. */
   isActive: boolean;
   readonly #subscription: Subscription;
   readonly #calls: ClientCalls;
@@ -25,12 +25,15 @@ export class CatchUp {
   #deferred: (() => void)[] | undefined = [];
   /** More deliveries have arrived than `#deferred` may hold, so the history must be read further. */
   #overflowed = false;
-  /** Deletions that the subscription got ahead of the messages before them. */
+  /** Deletions that were delivered early, ahead of the messages that precede them. */
   #earlyDeletions: ListedDeletion[] = [];
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
 
-  /** The subscription already has a reader of its own. `firstPage`: the history after `after`, if it was asked for already. */
+  /**
+   * The subscription must already have its own reader. `firstPage`: the history after `after`, if it was already
+   * requested.
+   */
   constructor(
     subscription: Subscription,
     calls: ClientCalls,
@@ -46,13 +49,16 @@ export class CatchUp {
     void this.#readHistory(after);
   }
 
-  /** Too many messages wait for the iterators of the subscription. Until these have room, the rest stays in the history. */
+  /**
+   * The subscription's iterators have too many unread messages. Later ones are read from the history once there is room
+   * again.
+   */
   fallBehind(): void {
     if (this.#deferred === undefined) void this.#readHistory(this.#reader.resumeAfter);
   }
 
   deliver(message: WireMessage): void {
-    // a deletion does not wait, because the message may be on the screen or among the unread ones
+    // a deletion is not deferred, because its message may be on the screen or among the unread ones
     if (message.delete && this.#deferred !== undefined && this.isActive && !this.#reader.covers(message.position)) {
       const deletion = { id: message.data as string | null, position: message.position };
       this.#earlyDeletions = [...this.#earlyDeletions.slice(1 - CLIENT_LIMITS.deferredMax), deletion];
@@ -61,7 +67,7 @@ export class CatchUp {
     this.#afterHistory(() => this.#deliverIfNew(message));
   }
 
-  /** The first time, the subscription is reported as active with the first page of the history instead. */
+  /** Ignored until `isActive`, because the first `subscribed` event is emitted with the first page of the history. */
   onSubscribed(event: Subscribed): void {
     if (this.isActive) this.#subscription.onSubscribed({ ...event, position: this.#reader.position });
   }
@@ -84,7 +90,7 @@ export class CatchUp {
 
   #afterHistory(deliver: () => void): void {
     if (this.#deferred === undefined) return deliver();
-    // without room, drop it, and read it from the history later
+    // if the queue is full, drop the delivery, and read it from the history later
     if (this.#deferred.length < CLIENT_LIMITS.deferredMax) this.#deferred.push(deliver);
     else this.#overflowed = true;
   }
@@ -104,7 +110,7 @@ export class CatchUp {
         continue;
       }
       this.#deliverPage(page);
-      // a page without messages that has moved the position is not the last one, because its messages were deleted
+      // an empty page that has moved the position is not the last one: its messages were deleted
       const isLast = after === 'now' || (page.messages.length === 0 && page.position === after);
       if (isLast && !this.#overflowed) break;
       after = page.position;
@@ -150,7 +156,7 @@ export class CatchUp {
       this.#deliverIfNew(message);
     }
     for (const deletion of deletions) this.#delete(deletion);
-    // the subscription knows by their versions which of these it already has
+    // the subscription uses the versions to skip edits that it already has
     for (const edit of page.edited ?? []) this.#subscription.deliver(edit);
     // after a gap, the page's position no longer names the logs that are lost
     if (page.gap) this.#reader.onGap(page.position, 'unknown');
@@ -160,7 +166,8 @@ export class CatchUp {
   #deliverIfNew(message: WireMessage): void {
     let result = this.#reader.check(message);
     if (result === 'hole') {
-      // the gap was already reported, or the history begins here, or it leaves out a deleted message
+      // a hole is expected here: the gap was already reported, or the history begins here, or it omits a deleted
+      // message
       this.#reader.allowJumps();
       result = this.#reader.check(message);
     }

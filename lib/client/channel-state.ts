@@ -12,13 +12,13 @@ import { notUpgraded } from './core/publish-sender.js';
 import type { ClientCalls, Subscription } from './subscription.js';
 
 /**
- * The waits before a state that `isBehind` is loaded again. Within their sum the nodes have found what the reader has,
- * or have given it a gap.
+ * The delays between reloads of a state that `isBehind`. Within their total, the nodes have either recovered the
+ * entries that the reader has, or reported a gap to it.
  */
 export const RELOAD_WAITS_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 
 export class ChannelState {
-  /** The values have been loaded, and followed since. */
+  /** True if the values have been loaded and kept up to date since. */
   isLoaded = false;
   /** Resolves once the state is current again, or has failed; undefined while it is current. */
   loading: Promise<void> | undefined;
@@ -26,7 +26,7 @@ export class ChannelState {
   readonly #calls: ClientCalls;
   readonly #values: KeyValues;
   #subscriptions: readonly Subscription[] = [];
-  /** What has arrived since the first page was requested. */
+  /** The messages that have arrived since the first page was requested. */
   #meanwhile: WireMessage[] = [];
   #isOutdated = true;
   /** How many loads in a row were behind the reader. */
@@ -39,7 +39,7 @@ export class ChannelState {
     this.#values = new KeyValues(values);
   }
 
-  /** Gives the state to those of these subscriptions that are new, as soon as it is current. */
+  /** Replaces the list of subscriptions. New ones get the state as soon as it is current. */
   add(subscriptions: readonly Subscription[]): void {
     const added = subscriptions.filter((subscription) => !this.#subscriptions.includes(subscription));
     this.#subscriptions = subscriptions;
@@ -79,18 +79,18 @@ export class ChannelState {
   async #readPages(): Promise<void> {
     const pages: (readonly WireMessage[])[] = [];
     const read = this.#calls.core.readers.get(this.#channel)?.position;
-    let head = '';
+    let statePosition = '';
     for (let after: string | undefined = 'state'; after; ) {
       const { messages, more, position }: History = await this.#calls.client.history(this.#channel, { after });
       pages.push(messages);
-      head = position;
+      statePosition = position;
       after = more && `state-${messages[messages.length - 1]!.version}`;
     }
     this.#values.reset([...pages.flat(), ...this.#meanwhile]);
     this.isLoaded = true;
     this.#announce();
     this.#calls.onActive();
-    this.#loadsBehind = isBehind(head, read) ? this.#loadsBehind + 1 : 0;
+    this.#loadsBehind = isBehind(statePosition, read) ? this.#loadsBehind + 1 : 0;
     clearTimeout(this.#reload);
     const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
     if (waitMs === undefined) return;
@@ -100,7 +100,7 @@ export class ChannelState {
   }
 
   async #onFailure(error: HalodError): Promise<void> {
-    // an older node takes `state` for a position
+    // an older node mistakes `state` for a position
     const cause = error.code === 'bad-position' ? notUpgraded() : error;
     if (!error.retry) for (const subscription of this.#subscriptions) subscription.fail(cause);
     if (this.#isWanted) await new Promise((resolve) => setTimeout(resolve, CLIENT_LIMITS.retryCapMs));
@@ -113,10 +113,10 @@ export class ChannelState {
 }
 
 /**
- * Whether the state comes from a node that lacks the last entry which the reader has, as just after a restore. Values before that
- * entry will not arrive as messages.
+ * Whether the state comes from a node that lacks the reader's last entry, as happens just after a restore. The state
+ * may then lack earlier values too, and they will not arrive as messages. `read` is the reader's position.
  */
-export function isBehind(head: string, read = '1~'): boolean {
+export function isBehind(statePosition: string, read = '1~'): boolean {
   const last = [...parsePosition(read)].pop();
-  return last !== undefined && !isLostName(last[0]) && (parsePosition(head).get(last[0]) ?? 0) < last[1];
+  return last !== undefined && !isLostName(last[0]) && (parsePosition(statePosition).get(last[0]) ?? 0) < last[1];
 }

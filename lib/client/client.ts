@@ -49,7 +49,10 @@ export interface ClientEvents<T = unknown> {
   gap: ClientGap;
   /** A subscription to any channel has become active, for the first time or again. */
   subscribed: Subscribed;
-  /** An error that does not end the client, logged as a warning if there is no listener. The error that ends it is in the state `closed`. */
+  /**
+   * An error that does not end the client; logged as a warning if there is no listener. A fatal error comes with the
+   * state `closed`.
+   */
   error: Error;
 }
 
@@ -69,17 +72,23 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #unechoed = new Map<string, true>();
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
-  /** Messages of the user's own channel that the application has asked to resume, while it has no listener yet. */
+  /**
+   * Messages of the user's own channel that the application asked to resume, buffered until it adds a `message`
+   * listener.
+   */
   #unheard: WireMessage<T>[] | undefined;
-  /** The listeners of `message` have a place in the user's own channel, which a subscription to it must not move. */
-  #hasOwnPlace: boolean;
+  /**
+   * The `message` listeners have a position in the user's own channel, which a subscription to that channel must not
+   * move.
+   */
+  #hasOwnPosition: boolean;
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
     super();
     checkOptions(options, CONNECT_OPTIONS);
     const { user = '', token, getToken, apiKey, state } = options;
-    this.#hasOwnPlace = state !== undefined || (options.after ?? 'now') !== 'now';
-    if (this.#hasOwnPlace) this.#unheard = [];
+    this.#hasOwnPosition = state !== undefined || (options.after ?? 'now') !== 'now';
+    if (this.#hasOwnPosition) this.#unheard = [];
     const names = checkTransports(options.transports ?? platform.transports);
     const loaders = names.map((name) => loaderOf(name, platform, apiKey));
     const clientAgeMs = startAgeClock();
@@ -134,14 +143,16 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#core.state;
   }
 
-  /** The user as whom the node serves this client; undefined if it is anonymous, or if only the node knows and has not said yet. */
+  /**
+   * The user of this client; undefined if it is anonymous, or if the node has not yet said which user the token names.
+   */
   get user(): string | undefined {
     return this.#core.readers.own?.channel.slice(1);
   }
 
   /**
-   * Resolves once all subscriptions are active, so that they have their `state` and get every later message. With `timeoutMs` it
-   * rejects after that time, with the reason why it still waits. The client keeps trying all the same.
+   * Resolves once all subscriptions are active, so that they have their `state` and get every later message. With
+   * `timeoutMs`, it rejects after that time and says what it was waiting for, but the client keeps trying.
    */
   ready(options: { readonly timeoutMs?: number | undefined } = {}): Promise<void> {
     checkOptions(options, ['timeoutMs']);
@@ -166,17 +177,18 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /**
-   * You can subscribe to a channel several times. Each subscription gets every message, but the client reads the channel once.
-   * `D` is the type of the channel's data. @throws HalodError if the channel or `after` is not valid
+   * You can subscribe to a channel several times. Each subscription gets every message, but the client reads the
+   * channel once. `D` is the type of the channel's data.
+   * @throws HalodError if the channel or `after` is not valid
    */
   subscribe<D = unknown>(channel: string, options: SubscribeOptions = {}): Subscription<D> {
     checkChannel(channel);
     checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
-    const isApart = this.#hasOwnPlace && channel[0] === '@';
+    const isIndependent = this.#hasOwnPosition && channel[0] === '@';
     if (shared === undefined) {
-      const start = isApart ? undefined : after;
+      const start = isIndependent ? undefined : after;
       this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
       shared = new SharedChannel(channel, {
         client: this,
@@ -191,7 +203,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       });
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after, isApart, options.state) as Subscription<D>;
+    return shared.subscribe(after, isIndependent, options.state) as Subscription<D>;
   }
 
   /**
@@ -222,8 +234,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /**
-   * Opens a byte stream to the service that the nodes know by this name (`--socket`). It survives a break of the client's
-   * connection, with each byte once and in order, and is closed with the client.
+   * Opens a byte stream to the service that the nodes know by this name (`--socket`). The stream survives reconnects,
+   * delivers each byte once and in order, and is closed with the client.
    */
   openSocket(name: string): ByteSocket {
     return openSocket(name, this.#socketHost);
@@ -268,7 +280,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       this.#unheard = this.#unheard?.map((unheard) => withEdit(unheard, edit));
       this.emit('edited', edit);
     } else if (isOwn) {
-      this.#hasOwnPlace = true;
+      this.#hasOwnPosition = true;
       this.emit('message', message as WireMessage<T>);
       // an application that reads the channel through a subscription, or not at all, never adds a listener
       if (shared) this.#unheard = undefined;

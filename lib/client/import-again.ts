@@ -1,10 +1,11 @@
 /**
- * Many browsers remember that an import has failed, and never ask for that URL again. Their error names the URL, and with another
- * fragment it is another module to them, but the same request to the server. Only the build for pages uses this file, after each
- * `import()` (scripts/bundles.ts), because the bundler of React Native refuses an import whose name is not a constant.
+ * Many browsers cache a failed import, and never request that URL again. Their error names the URL, and with a new
+ * fragment it is a new module to them, but the same request to the server. Only the browser build calls this, after a
+ * failed `import()` (scripts/bundles.ts), because React Native's bundler refuses an import whose name is not a
+ * constant.
  */
 
-/** It stays the same after a success, so that the module is downloaded once. */
+/** The URL's fragment. It stays the same after a success, so that the module is downloaded only once. */
 let failures = 0;
 
 export async function importAgain(error: Error): Promise<unknown> {

@@ -1,4 +1,4 @@
-/** Stands in for a `CatchUp`, whose code is loaded on use. The calls that come meanwhile are made once it is there. */
+/** Stands in for a `CatchUp`, whose code is loaded on demand. Calls are queued until it has loaded. */
 import type { After } from '../wire/client.js';
 import type { CatchUp } from './catch-up.js';
 import { CLIENT_LIMITS } from './core/limits.js';
@@ -16,7 +16,7 @@ export class LateCatchUp {
   constructor(subscription: Subscription, calls: ClientCalls, after: After, progress?: ExportedChannel) {
     this.#isResumed = !!progress;
     subscription.reader = new ChannelReader(subscription.channel, after, progress);
-    // `now` is asked for at once, so that the question precedes the application's next publish
+    // request `now` at once, so that the request precedes the application's next publish
     const firstPage = after === 'now' ? subscription.history({ after }) : undefined;
     firstPage?.catch(() => {});
     calls
@@ -37,7 +37,10 @@ export class LateCatchUp {
     return this.#catchUp?.isActive ?? this.#isResumed;
   }
 
-  /** Of messages it keeps one more than a `CatchUp` defers, which then reads the rest from the history. */
+  /**
+   * Queues one more message than a `CatchUp` can defer, so that it notices the overflow and reads the rest from the
+   * history.
+   */
   call(act: (catchUp: CatchUp) => void, isMessage?: boolean): void {
     if (this.#catchUp) act(this.#catchUp);
     else if (!isMessage || this.#messages++ <= CLIENT_LIMITS.deferredMax) this.#waiting.push(act);

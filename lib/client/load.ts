@@ -1,9 +1,9 @@
-/** Loads the parts of the client that few pages need. In a page that is a download, which may fail like any other. */
+/** Loads the parts of the client that few pages need. In a browser that is a download, which may fail. */
 import { ceilingMs } from '../wire/retry.js';
 
 const RETRY_BASE_MS = 200;
 const RETRY_CAP_MS = 5_000;
-/** For callers that give up. It takes about half a minute. */
+/** The limit for callers that do not retry forever. This many attempts take about half a minute. */
 export const LOAD_FAILURES_MAX = 10;
 
 /** Calls `importPart` until it succeeds. Rejects once `mayRetry` is false; `failures` counts those before this one. */

@@ -76,7 +76,10 @@ export interface PublishOptions {
   readonly key?: string | undefined;
   /** With `key`: the key is removed when this user no longer reads the channel. */
   readonly while?: 'connected' | undefined;
-  /** With `key`: fail with `exists` if the key has a value. Both sides of a split network may accept one, so this is not a lock. */
+  /**
+   * With `key`: fail with `exists` if the key has a value. In a partition both sides may succeed, so this is not a
+   * lock.
+   */
   readonly ifAbsent?: boolean | undefined;
   /** The id of an earlier message of this user. The data replaces its data, and readers get the event `edited`. */
   readonly replaces?: string | undefined;
@@ -133,7 +136,7 @@ export const PUBLISH_OPTIONS: readonly (keyof OwnPublishOptions)[] = [
 
 const unknownOptions = new Map<string, true>();
 
-/** Warns once of each misspelled option, because a page with a script tag has no TypeScript. */
+/** Warns once about each unknown option, because a page with a script tag has no TypeScript to catch a misspelling. */
 export function checkOptions(options: object, known: readonly string[]): void {
   for (const name in options) {
     if (known.includes(name) || unknownOptions.has(name + known)) continue;
@@ -152,7 +155,7 @@ export function checkOptions(options: object, known: readonly string[]): void {
 const NODE_URL =
   /^(?:http|ws)(s?):\/\/(?:[^/?#]*@)?(\[[\da-f:.]+\]|[^\s/?#:<>[\]\\^|%]+)(?::(\d*))?((?:\/[^?#]*)?)(?:[?#].*)?$/i;
 
-/** A message as the core takes it. The node checks which options go together. @throws HalodError if it is not valid */
+/** Converts a message for the core. The node checks which options go together. @throws HalodError if it is not valid */
 export function itemOf(channel: string, data: unknown, options: PublishOptions): PublishItem {
   const { id, key, replaces, ifAbsent } = options;
   checkChannel(channel);

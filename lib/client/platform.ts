@@ -12,7 +12,7 @@ export interface PlatformSocket {
   close(code: number, reason: string): void;
 }
 
-/** `user`: whom an app with the API key acts as. */
+/** `user`: the user on whose behalf an app with the API key connects. */
 type OpenSocket = (url: string, protocol: string, user?: string) => PlatformSocket;
 
 export interface Platform {
@@ -20,7 +20,7 @@ export interface Platform {
   readonly transports: readonly TransportName[];
   /** Rejects with a HalodError if this platform has no WebSocket, or none that can send the API key. */
   loadSocket(apiKey: string | undefined): Promise<OpenSocket>;
-  /** Calls `check` whenever connections may have died unnoticed. Returns a function that stops that. */
+  /** Calls `check` whenever connections may have died unnoticed. Returns a function that stops watching. */
   watch(check: (hasNetworkChanged: boolean) => void): () => void;
   parseJson(text: string): unknown;
 }

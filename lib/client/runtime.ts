@@ -14,7 +14,10 @@ import type { TransportSelector } from './transports/transport-selector.js';
 /** One day. Nodes cap the age at this, and refuse one with more than nine digits. */
 const AGE_MS_MAX = 86_400_000;
 
-/** Measures a client's age since its creation. Nodes refuse it if the app has disconnected its user since then. */
+/**
+ * Measures the time since a client's creation. Nodes refuse the client if the app has disconnected its user in that
+ * time.
+ */
 export function startAgeClock(): () => number {
   const startedAt = performance.now();
   return () => Math.min(AGE_MS_MAX, Math.round(performance.now() - startedAt));
@@ -72,7 +75,7 @@ export class Runtime {
     clearTimeout(this.#timer);
     this.#timerAt = at;
     const delayMs = Math.min(TIMER_MS_MAX, Math.max(0, Math.ceil(at - performance.now())));
-    // after a pause of this process, what has arrived meanwhile is read first, so that the node does not seem silent
+    // `afterTurn` lets pending input be read first, so that the node does not seem silent after a pause of this process
     this.#timer = setTimeout(() => afterTurn(() => this.#wake()), delayMs);
   }
 

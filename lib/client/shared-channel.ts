@@ -16,9 +16,9 @@ export class SharedChannel implements SubscriptionParent {
   presence: Presence | undefined;
   readonly #calls: ClientCalls;
   readonly #reader: ChannelReader;
-  /** Each with a `CatchUp` if it has ever been behind. */
+  /** Each subscription, with its `LateCatchUp` if it has ever been behind. */
   readonly #subscriptions = new Map<Subscription, LateCatchUp | undefined>();
-  /** The `state` of the subscriptions that want it, which `#state` fills. */
+  /** The map that subscriptions with the option `state` share. `#state` fills it. */
   readonly #values = new Map<string, unknown>();
   #state: ChannelState | undefined;
   #importing: Promise<void> | undefined;
@@ -32,17 +32,19 @@ export class SharedChannel implements SubscriptionParent {
     this.#reader = calls.core.readers.get(channel)!;
   }
 
-  /** Every subscription knows where it begins, and has the state if it wants it. */
+  /** Whether every subscription has a fixed start, and has the state if it asked for it. */
   get isActive(): boolean {
     if (!this.#state?.isLoaded && this.#withState.length > 0) return false;
     return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
   }
 
-  /** The first subscription starts together with the client's reader. A later one, or one that `isApart`, may start elsewhere. */
-  subscribe(after: After | undefined, isApart = false, wantsState = false): Subscription {
+  /**
+   * The first subscription starts where the client's reader does. A later or an independent one may start elsewhere.
+   */
+  subscribe(after: After | undefined, isIndependent = false, wantsState = false): Subscription {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
-    const start = this.#subscriptions.size === 0 && !(isApart && after) ? undefined : this.#separateStart(after);
+    const start = this.#subscriptions.size === 0 && !(isIndependent && after) ? undefined : this.#separateStart(after);
     this.#subscriptions.set(
       subscription,
       start === undefined ? start : new LateCatchUp(subscription, this.#calls, start),
@@ -63,7 +65,10 @@ export class SharedChannel implements SubscriptionParent {
     return [...this.#subscriptions.keys()].filter(({ state }) => state === this.#values);
   }
 
-  /** The client must already get the channel's messages, or it would miss those that follow the state. The code is loaded on use. */
+  /**
+   * Loads the state, and its code on demand. The reader must already be active, or it would miss messages that follow
+   * the state.
+   */
   #provideState(): void {
     const isWanted = (): boolean => this.#withState.some(({ closed }) => !closed);
     this.#importing ??= this.#calls
@@ -92,24 +97,24 @@ export class SharedChannel implements SubscriptionParent {
 
   deliver(message: WireMessage): void {
     this.#state?.onMessage(message);
-    this.#tellAll((receiver) => receiver.deliver(message), true);
+    this.#notifyAll((receiver) => receiver.deliver(message), true);
   }
 
   onGap(gap: ClientGap, before: After): void {
     this.#state?.load();
-    this.#tellAll((receiver) => receiver.onGap(gap, before));
+    this.#notifyAll((receiver) => receiver.onGap(gap, before));
   }
 
   onSubscribed(event: Subscribed): void {
     this.#lastSubscribed = event;
     if (this.#withState.length > 0) this.#provideState();
-    this.#tellAll((receiver) => receiver.onSubscribed(event));
+    this.#notifyAll((receiver) => receiver.onSubscribed(event));
   }
 
-  #tellAll(tell: (receiver: Subscription | CatchUp) => void, isMessage?: boolean): void {
+  #notifyAll(notify: (receiver: Subscription | CatchUp) => void, isMessage?: boolean): void {
     for (const [subscription, catchUp] of this.#subscriptions) {
-      if (catchUp) catchUp.call(tell, isMessage);
-      else tell(subscription);
+      if (catchUp) catchUp.call(notify, isMessage);
+      else notify(subscription);
     }
   }
 
@@ -154,7 +159,10 @@ export class SharedChannel implements SubscriptionParent {
     subscription.end(error);
   }
 
-  /** For `exportState`: the subscription that is furthest behind. One that nobody reads yet only counts if there is no other. */
+  /**
+   * For `exportState`: exports the subscription that is furthest behind. One without a consumer only counts if there is
+   * no other.
+   */
   export(): ExportedChannel {
     return [...this.#subscriptions.keys()].reduce((a, b) => (b.lag > a.lag ? b : a)).export();
   }

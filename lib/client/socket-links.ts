@@ -7,11 +7,11 @@ export interface LinkPorts {
   readonly url: string;
   readonly platform: Platform;
   readonly apiKey: string | undefined;
-  /** The link opens the socket, instead of resuming it. */
+  /** True if the link opens the socket, false if it resumes it. */
   readonly isNew: boolean;
   /** The URL for the next request. */
   target(): string;
-  /** A packet without bytes. */
+  /** Builds a packet without data. */
   packet(fields?: Partial<PacketHead>): Uint8Array<ArrayBuffer>;
   onConnected(): void;
   /** @throws Error if it is not a valid packet */
@@ -21,7 +21,7 @@ export interface LinkPorts {
 
 /** A link sends its first packet by itself, once it is connected. */
 export interface Link {
-  /** Whether it takes another packet now. If not, it does after the next `onPacket`. */
+  /** Whether the link accepts another packet now. If not, it will after the next `onPacket`. */
   isReady(): boolean;
   send(packet: Uint8Array<ArrayBuffer>): void;
   close(): void;
@@ -65,7 +65,10 @@ export function overWebSocket(ports: LinkPorts): Link {
   };
 }
 
-/** Sends one packet at a time, and polls beside that. Polls pass every proxy, so this stands in for server-sent events too. */
+/**
+ * Sends one packet at a time, and polls in parallel. Polls pass every proxy, so this is also used for the transport
+ * `sse`.
+ */
 export function overHttp(ports: LinkPorts): Link {
   const headers = {
     'content-type': 'application/octet-stream',
@@ -77,7 +80,7 @@ export function overHttp(ports: LinkPorts): Link {
   let isClosed = false;
   const onBreak = (): void => ports.onBreak();
 
-  /** Resolves with the packet that answers a packet, and otherwise with JSON. */
+  /** With a `body`, it is a POST that resolves with a packet. Otherwise it is a GET that resolves with JSON. */
   async function request<T = ArrayBuffer>(url: string, body?: Uint8Array<ArrayBuffer>): Promise<T> {
     const abort = new AbortController();
     const timer = setTimeout(() => abort.abort(), REQUEST_TIMEOUT_MS);
@@ -89,7 +92,7 @@ export function overHttp(ports: LinkPorts): Link {
         ...(body && { method: 'POST', headers, body }),
       });
       if (response.ok) return (await (body ? response.arrayBuffer() : response.json())) as T;
-      // this throws unless it is the answer of a node
+      // this throws if the answer is not from a node
       const { code, message } = ((await response.json()) as { error: { code: string; message: string } }).error;
       if (code) ports.onBreak(4_000 + response.status, `${code}: ${message}`);
       throw new Error(message);

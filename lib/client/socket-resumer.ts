@@ -33,9 +33,12 @@ interface ResumerPorts {
 
 /** A link that has not answered within this time after a heartbeat is replaced. */
 const HEARTBEAT_MS = 10_000;
-/** The time for a link to reach a node. It grows with each round, because the network may only be slow. */
+/**
+ * How long a link may take to reach a node, multiplied by the number of the round, because the network may just be
+ * slow.
+ */
 const CONNECT_MS = 3_000;
-/** How often every route is tried before a socket that was never open fails. */
+/** How many times every route is tried before a socket that was never open fails. */
 const OPEN_ROUNDS = 3;
 const ROUND_PAUSE_MS_MAX = 2_000;
 
@@ -53,7 +56,7 @@ export class SocketResumer {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** The address at which a node answered last. */
   #url: string | undefined;
-  /** From the node's first packet. */
+  /** The socket's key and the node that holds it, both from the node's first packet. */
   #key: string | undefined;
   #node: string | undefined;
   /** The token for the next packet. */
@@ -64,7 +67,7 @@ export class SocketResumer {
   #isAnswered = true;
   #owesPacket = false;
   #announcedLimit = 0;
-  /** What follows the last byte, and whether this link has carried it. */
+  /** What to send after the last byte, and whether it has been sent on the current link. */
   #ending: 'end' | 'close' | undefined;
   #hasSentEnding = false;
   /** Heartbeats since the node last acknowledged bytes of a closing socket. */
@@ -94,7 +97,7 @@ export class SocketResumer {
     this.flush();
   }
 
-  /** After the bytes that were written: `end` closes this direction, `close` the socket. */
+  /** Takes effect after the bytes written so far: `end` closes this direction, `close` the whole socket. */
   end(ending: 'end' | 'close'): void {
     if (this.#ending === 'close') return;
     this.#ending = ending;
@@ -106,7 +109,7 @@ export class SocketResumer {
     queueMicrotask(() => this.#finish(1006, reason));
   }
 
-  /** Sends what there is, once the application has returned. */
+  /** Sends whatever is due in a microtask, so that consecutive writes share a packet. */
   flush(): void {
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
@@ -115,7 +118,7 @@ export class SocketResumer {
       const stream = this.#stream;
       while (this.#brokenAt === undefined && this.#link?.isReady()) {
         const owesEnding = this.#ending && !this.#hasSentEnding && stream.hasSentAll;
-        // acknowledgements wait, because each packet counts towards the user's rate of messages
+        // acknowledgements are batched, because each packet counts towards the user's rate limit
         const owesLimit = this.#limit - this.#announcedLimit >= WINDOW_BYTES / 4;
         if (!(this.#owesPacket || owesEnding || owesLimit || stream.sendable > 0)) return;
         this.#owesPacket = false;
@@ -150,7 +153,8 @@ export class SocketResumer {
     if (this.#routes.length === 0) {
       const names = options.transports ?? platform.transports;
       const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
-      // a random start spreads the sockets over the nodes, and the client itself may have found a further node
+      // a random start spreads the sockets over the nodes; the client's own URL comes last, because it may be an
+      // unlisted node
       const start = Math.floor(Math.random() * urls.length);
       const known = new Set([this.#url, ...urls.slice(start), ...urls, (client.state as { url?: string }).url]);
       this.#routes = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));
@@ -221,7 +225,7 @@ export class SocketResumer {
     this.flush();
   }
 
-  /** `code`: that of the node, if it has refused to open the socket. */
+  /** `code` is the node's close code, if it has refused to open the socket. */
   #onBreak(code = 1006, reason = 'no node could be reached'): void {
     clearTimeout(this.#timer);
     this.#link?.close();
@@ -241,7 +245,7 @@ export class SocketResumer {
     this.#timer = setTimeout(() => this.#connect(), pauseMs);
   }
 
-  /** It counts beats instead of time, because browsers delay the timers of hidden tabs. */
+  /** Counts heartbeats instead of measuring time, because browsers delay the timers of hidden tabs. */
   #beat(): void {
     if (this.#ending === 'close' && ++this.#stuckBeats > RESUME_MS / HEARTBEAT_MS)
       return this.#finish(1006, 'the service has not read the last bytes');

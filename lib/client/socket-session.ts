@@ -22,7 +22,7 @@ interface SocketShell {
     send(data: Sendable): void;
     close(code?: number, reason?: string): void;
   };
-  /** The application has the other side of each. They are empty objects on a platform without streams. */
+  /** The application holds the other end of each stream. Both are empty objects on a platform without streams. */
   readonly incoming: Partial<TransformStream<Uint8Array>>;
   readonly outgoing: Partial<TransformStream<Sendable>>;
   /** The events for which a listener was added. */
@@ -82,7 +82,7 @@ export class SocketSession {
   readonly #onClientState = (): void => {
     const { state } = this.#client;
     if (state.state !== 'closed') return;
-    // the node closes the socket with this code too if the app has disconnected the user
+    // these are the codes with which the node closes the socket if the app has disconnected the user
     this.#close(
       state.error?.code === 'forbidden' ? 4403 : state.error?.code === 'unauthorized' ? 4401 : 1001,
       state.reason,

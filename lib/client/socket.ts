@@ -27,13 +27,16 @@ export interface ByteSocket extends EventTarget {
   onmessage: ((event: ByteSocketEvents['message']) => unknown) | null;
   onerror: ((event: ByteSocketEvents['error']) => unknown) | null;
   onclose: ((event: ByteSocketEvents['close']) => unknown) | null;
-  /** The bytes of the service, which has to wait while they are not read. It fails unless the socket closes cleanly. */
+  /**
+   * The bytes from the service, which is paused while they are not read. The stream errors unless the socket closes
+   * cleanly.
+   */
   readonly readable: ReadableStream<Uint8Array>;
   /** Writes wait while the service does not read. Closing it ends only this direction. */
   readonly writable: WritableStream<Uint8Array | ArrayBuffer | string>;
   /** Text is sent as UTF-8. @throws Error `InvalidStateError` before the socket is open, or after `writable` was closed */
   send(data: string | ArrayBufferLike | ArrayBufferView | Blob): void;
-  /** The service first gets everything that was sent. */
+  /** Closes the socket after the service has received everything that was sent. */
   close(code?: number, reason?: string): void;
   addEventListener<K extends keyof ByteSocketEvents>(
     type: K,

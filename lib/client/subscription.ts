@@ -75,17 +75,17 @@ export interface ClientCalls {
   readonly core: Pick<ClientCore, 'isFullySubscribed' | 'readers'>;
   /** Changes this client's state in the channel. */
   setPresence(state: object): void;
-  /** False for the removal of a key, and for an own message with `echo: false`. */
+  /** False for the removal of a key, for a repeat, and for this client's own message with `echo: false`. */
   isForApplication(message: WireMessage): boolean;
   /** Whether the client has a listener for the gaps of all channels. */
   readonly listensToGaps: () => boolean;
   /** Lets the client emit a gap that only one subscription has. */
   emitGap(gap: ClientGap): void;
-  /** A subscription that `ready()` may have waited for is active or closed. */
+  /** Called when a subscription that `ready()` may be waiting for has become active or was closed. */
   onActive(): void;
-  /** Loads a part of the client, and tries again for as long as it is wanted and the client is open. */
+  /** Loads a part of the client, and retries as long as the part is wanted and the client is open. */
   load<T>(importPart: () => Promise<T>, isWanted: () => boolean): Promise<T>;
-  /** No subscription is left. */
+  /** Called when the last subscription has ended. */
   stopReading(): void;
 }
 
@@ -96,16 +96,21 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   readonly state: ReadonlyMap<string, unknown>;
   readonly #parent: SubscriptionParent;
   readonly #calls: ClientCalls;
-  /** Knows which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
+  /**
+   * Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to
+   * catch up.
+   */
   reader: ChannelReader;
   /** For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have. */
   changedKey: string | undefined;
   #oldest: string | undefined;
-  /** One for each iterator, and `#unclaimed`. */
+  /** A backlog for each iterator, plus `#unclaimed`. */
   readonly #backlogs = new Set<Backlog<T>>();
   /** Messages that arrive while there is neither a listener nor an iterator. */
   #unclaimed: Backlog<T> | undefined;
-  /** What arrives before the state is known. */
+  /**
+   * Messages and gaps that arrive before the state is loaded; undefined from then on, and without the option `state`.
+   */
   #held: Backlog<T> | undefined;
   /** By id and user: the newest version of each recently edited message. */
   readonly #versions = new Map<string, string>();
@@ -164,9 +169,12 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#calls.client.publish(this.channel, data, options);
   }
 
-  /** Gives a key of the channel's state this value. `state` changes when the message arrives, which may be after the result. */
+  /**
+   * Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise
+   * resolves.
+   */
   set(key: string, value: unknown, options?: KeyOptions): Promise<PublishedResult> {
-    // without a key it would be an ordinary message, but an empty one is refused
+    // a missing key would make this an ordinary message, so use an empty one, which is refused
     return this.publish(value as T, { ...options, key: key ?? '' });
   }
 
@@ -222,7 +230,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   deliver(message: WireMessage<T>): void {
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
     if (!this.#calls.isForApplication(message)) return;
-    if (this.#held === undefined) this.#pass(message);
+    if (this.#held === undefined) this.#dispatch(message);
     else this.#push(this.#held, message);
   }
 
@@ -233,7 +241,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** `before` is the position before the missing messages. */
   onGap(gap: ClientGap, before: After): void {
-    if (this.#held === undefined) this.#passGap(gap, before);
+    if (this.#held === undefined) this.#dispatchGap(gap, before);
     else this.#held.push({ gap, before });
   }
 
@@ -244,15 +252,15 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     while (this.#held !== undefined && !this.#isClosed) {
       const next = this.#held.shift();
       if (next === undefined) this.#held = undefined;
-      else if (next.gap) this.#passGap(next.gap, next.before);
-      else this.#pass(next.message);
+      else if (next.gap) this.#dispatchGap(next.gap, next.before);
+      else this.#dispatch(next.message);
     }
   }
 
-  #pass(message: WireMessage<T>): void {
+  #dispatch(message: WireMessage<T>): void {
     if (message.replaces !== undefined) return this.#onEdit({ ...message, id: message.replaces });
-    // the history shows a message with its newest data, so earlier edits are outdated
-    if (message.edited) this.#isNewVersion(message);
+    // record the version: the history shows a message with its newest data, so earlier edits are outdated
+    if (message.edited) this.#recordVersion(message);
     this.#oldest ??= message.position;
     if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
     if (this.#unclaimed === undefined) this.emit('message', message);
@@ -267,20 +275,20 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   #onEdit(edit: WireMessage<T>): void {
-    if (!this.#isNewVersion(edit)) return;
+    if (!this.#recordVersion(edit)) return;
     for (const backlog of this.#backlogs) backlog.applyEdit(edit);
     this.emit('edited', edit);
   }
 
-  /** Notes the version of an edited message. After a split of the network, an older one may arrive later. */
-  #isNewVersion({ id, user, version = '' }: WireMessage): boolean {
+  /** Records the version of an edited message, and returns false if it is outdated, as may happen after a partition. */
+  #recordVersion({ id, user, version = '' }: WireMessage): boolean {
     const name = `${id}\n${user ?? ''}`;
     if (version <= (this.#versions.get(name) ?? '')) return false;
     remember(this.#versions, name, version, CLIENT_LIMITS.versionsMax);
     return true;
   }
 
-  #passGap(gap: ClientGap, before: After): void {
+  #dispatchGap(gap: ClientGap, before: After): void {
     if (this.#emitGap(gap)) return;
     if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
     if (this.#backlogs.size === 0) warnUnheard(gapError(gap));
@@ -302,12 +310,12 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     this.emit('subscribed', event);
   }
 
-  /** The history or the state cannot be read. */
+  /** Ends the subscription because the history or the state cannot be read. */
   fail(error: Error): void {
     if (!this.#isClosed) this.#parent.endSubscription(this, error);
   }
 
-  /** `isReported`: the application learns of the error from the client. */
+  /** `isReported`: the client reports the error to the application, so no warning is needed. */
   end(error: Error | undefined, isReported = false): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -334,8 +342,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   }
 
   /**
-   * `exportState` takes a channel's subscription with the greatest lag: the number of unread messages + 1, or 0 if they wait for
-   * the first listener or iterator.
+   * The number of unread messages + 1, or 0 if they wait for the first listener or iterator. For each channel,
+   * `exportState` uses the subscription with the greatest lag.
    */
   get lag(): number {
     return this.#unclaimed === undefined ? this.#unread.length + 1 : 0;
@@ -353,7 +361,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#held ? [...this.#backlogs, this.#held] : [...this.#backlogs];
   }
 
-  /** The next message has somewhere to go: to a listener, an iterator or `#unclaimed`. */
+  /** Whether the next message has somewhere to go: a listener, an iterator or `#unclaimed`. */
   get #hasReceiver(): boolean {
     return this.#backlogs.size > 0 || this.hasListener('message');
   }

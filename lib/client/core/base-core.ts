@@ -1,6 +1,7 @@
 /**
- * What the pure cores of the client and of the publisher do alike: they open connections, greet the node with their token, ping
- * it, give it up if it is silent, and publish. They differ in where they connect, and in which connection a publish takes.
+ * What the pure cores of the client and the publisher have in common: they open connections, send their token, ping the
+ * node, close connections that are silent, and publish. They differ in where they connect, and in which connection a
+ * publish uses.
  */
 
 import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';
@@ -19,7 +20,7 @@ export abstract class BaseCore {
   readonly #name: string;
   readonly #ports: ConnectionPorts;
   #lastId = 0;
-  /** The error of each call once the core is closed. */
+  /** The error that every call throws once the core is closed. */
   #closedError: HalodError | undefined;
 
   /** `name` is for error messages. */
@@ -36,7 +37,7 @@ export abstract class BaseCore {
   abstract tokenFailed(reason: string, now: number): void;
   /** The fields of `connect` other than the token and `relay`. */
   protected abstract greeting(c: Connection): Pick<ClientMessageOf<'connect'>, 'user' | 'after'>;
-  /** Gets each message, unless it is about publishes or the token. */
+  /** Gets every message that is not about publishes or the token. */
   protected abstract handle(c: Connection, m: ServerMessage, now: number): void;
   /** The connection has ended, other than by `disconnect`. */
   protected abstract onLost(c: Connection, code: number, reason: string, now: number): void;
@@ -62,7 +63,7 @@ export abstract class BaseCore {
     for (const c of this.connections.values()) if (c.phase === 'ready') c.send({ type: 'refresh', token });
   }
 
-  /** `error`: why the nodes refuse it permanently, if they do. */
+  /** `error` is set if the nodes have refused this client permanently. */
   close(reason = 'closed by the application', error?: ErrorBody): void {
     if (this.isClosed) return;
     this.#closedError = new HalodError(error?.code ?? 'bad-request', error?.message ?? `the ${this.#name} is closed`);
@@ -142,7 +143,10 @@ export abstract class BaseCore {
     this.onLost(c, c.phase === 'ready' ? CLOSE.timeout : CLOSED_ABNORMALLY, 'no answer in time', now);
   }
 
-  /** If the close code says that connecting again would not help, gets a new token or else closes the core, and returns true. */
+  /**
+   * Handles a close code that rules out simply reconnecting: requests a new token, or else closes the core. Returns
+   * true if it did.
+   */
   handleRefusal(code: number, reason: string, now: number): boolean {
     const reaction = reactionToClose(code);
     if (reaction !== 'token' && reaction !== 'stop') return false;
@@ -162,7 +166,7 @@ export abstract class BaseCore {
     if (channel !== undefined || error.code !== 'unauthorized') return false;
     // before `connected`, the node also closes the connection, and then `handleRefusal` asks for a new token
     if (c.phase !== 'ready') return true;
-    // if the new token is refused too, asking for one after another would flood the application
+    // request at most one token per `tokenRetryMs`, or repeated refusals would flood the application
     const isRepeated = now - c.refusedAt < CLIENT_LIMITS.tokenRetryMs;
     c.refusedAt = now;
     return !isRepeated && this.token.request();

@@ -48,11 +48,12 @@ export class ChannelMembers {
   /** Returns null if the client already has this version: while two connections overlap, both deliver it. */
   onMessage(m: MembersMessage): MembersChange | null {
     const isList = m.type === 'members';
-    // a change before the first list was sent to a subscription that the application has closed since
+    // a change that arrives before the first list was meant for an earlier subscription, which the application has
+    // closed
     if (!isLater(m.version, this.#version) || (!isList && this.#version === '')) return null;
     this.#version = m.version;
     const members = this.#members;
-    // a room that was too large to list only seems small while its new owner waits for reports
+    // ignore an incomplete count for a channel that was too large to list: its new owner is still waiting for reports
     if (members === null && m.version.endsWith('?') && m.count < this.#counts.count) return null;
     const present = isList ? m.members : [...m.joined, ...m.updated];
     const joined: PresentMember[] = [];

@@ -20,7 +20,7 @@ export class ChannelReaders {
   readonly #core: BaseCore;
   readonly #manager: ConnectionManager;
   readonly #restored: ReadonlyMap<string, ExportedChannel>;
-  /** The part of `#restored` whose channels this client has not read yet. */
+  /** The channels in `#restored` that this client has not read yet. */
   readonly #untouched: Map<string, ExportedChannel>;
   /** Where to start reading the user's own channel; undefined for the default. */
   #ownAfter: After | undefined;
@@ -71,7 +71,7 @@ export class ChannelReaders {
     this.#subscribeOnAll(reader);
   }
 
-  /** The user's own channel is still read afterwards, as by every connection. */
+  /** The user's own channel is still read afterwards, because every connection includes it. */
   unsubscribe(channel: string): void {
     const reader = this.#readers.get(channel);
     if (reader === undefined) return;
@@ -120,14 +120,15 @@ export class ChannelReaders {
   /** Subscribes to all channels on a connection that is ready. */
   resumeOn(c: Connection, user: string): void {
     const previous = this.own;
-    // after a login or logout, the previous user's channel is one like any other
+    // after a login or logout, the previous user's channel becomes an ordinary channel
     if (previous !== undefined && previous.channel !== `@${user}`) {
       previous.isOwn = false;
       if (!previous.isWanted) this.#readers.delete(previous.channel);
     }
     if (user !== '') {
       const own = this.#openOwnReader(user);
-      // the node subscribes to this channel unasked, but `connect` only had the right position if the client knew its user
+      // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew
+      // its user
       c.expectAnswer(own.channel, own);
       const isResumed = c.resumedReader === undefined ? own.resumeAfter === 'now' : c.resumedReader === own;
       if (!isResumed || own.members !== null) this.#subscribeOn(c, own, own.resumeAfter);
@@ -274,7 +275,7 @@ export class ChannelReaders {
     this.#readers.set(channel, reader);
     const after = this.#ownAfter;
     if (after !== undefined && !reader.isOwn && !reader.started && reader.hasDefaultStart) reader.startAt(after);
-    // a position belongs to the first user
+    // a position is only valid for the first user's channel, unlike a word such as `start`
     if (after !== undefined && !isStartWord(after)) this.#ownAfter = undefined;
     reader.isOwn = true;
     return reader;

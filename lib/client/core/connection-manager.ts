@@ -20,7 +20,7 @@ export interface ManagedCore extends BaseCore {
   onMainConnection(c: Connection): void;
 }
 
-/** Begins at `at`, and must have succeeded by `deadlineAt`. */
+/** A move to another connection. It begins at `at`, and must have succeeded by `deadlineAt`. */
 interface PlannedMove {
   readonly reason: string;
   readonly url: string;
@@ -36,13 +36,13 @@ export class ConnectionManager {
   next: Connection | null = null;
   readonly #ports: ClientPorts;
   readonly #core: ManagedCore;
-  /** The application wants every node to serve the client itself. */
+  /** The option `relay`: every node serves the client itself instead of redirecting it. */
   readonly #relay: boolean;
   readonly #nodeSelector: NodeSelector;
   /** When to connect again, while there is no main connection. */
   #connectAt = NEVER;
   #plannedMove: PlannedMove | null = null;
-  /** The connection from which the next one learns how slow the network is. */
+  /** The next connection inherits this one's `timeouts` and `pingsMax`, which reflect how slow the network is. */
   #previous: Connection | undefined;
 
   constructor(options: ClientCoreOptions, ports: ClientPorts, core: ManagedCore) {
@@ -59,7 +59,7 @@ export class ConnectionManager {
 
   start(now: number): void {
     this.#setState({ state: 'connecting', reason: 'starting' });
-    // if the application has to give a token first, `onToken` connects
+    // if a token must be fetched first, `onToken` connects
     if (!this.#core.token.request()) this.#connect(now);
   }
 
@@ -141,7 +141,7 @@ export class ConnectionManager {
     this.#previous = c;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent)
-      // over HTTP, the node that served the client may not be the one that it asked
+      // avoid both URLs, because over HTTP the node that served the client may not be the one that it asked
       this.#nodeSelector.avoid(c.url, now).avoid(c.nodeUrl, now);
     const reaction = reactionToClose(code);
     if (c === this.next) {
@@ -169,8 +169,9 @@ export class ConnectionManager {
   }
 
   /**
-   * The platform says that connections may have died unnoticed. The client stops waiting to connect. A ready connection is
-   * replaced by a move, which does no harm if it was alive: at once if the network has changed, otherwise if a ping is unanswered.
+   * The platform reports that connections may have died unnoticed. Any backoff ends now. A ready connection is replaced
+   * by a move, which does no harm if it was alive: at once if the network has changed, otherwise if a ping goes
+   * unanswered.
    */
   check(hasNetworkChanged: boolean, now: number): void {
     if (hasNetworkChanged) {
@@ -223,7 +224,7 @@ export class ConnectionManager {
   #tickMove(now: number): void {
     const { main, next } = this;
     if (next !== null) {
-      // a move is given up after its deadline, and the client stays at the old node
+      // after its deadline a move is abandoned, and the client stays with the old node
       if (now >= (this.#plannedMove?.deadlineAt ?? NEVER)) this.#core.expire(next, now);
       return;
     }
@@ -242,7 +243,7 @@ export class ConnectionManager {
     return doubtedAt + CLIENT_LIMITS.doubtMs;
   }
 
-  /** Plans a move for now: where the node has asked the client to go, or else to the same address. */
+  /** Plans an immediate move: to where the node has asked the client to go, or else to the same address. */
   #replace(c: Connection, now: number): void {
     const { url, relay } = this.#plannedMove ?? c;
     this.#plannedMove = {

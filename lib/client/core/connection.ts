@@ -14,9 +14,12 @@ export type ConnectionPhase = 'opening' | 'greeting' | 'ready';
 export interface ConnectionChannel {
   /** null once the client has sent `unsubscribe`. */
   reader: ChannelReader | null;
-  /** How many `subscribe` and `unsubscribe` are unanswered. Until it is 0, the channel's messages are outdated and dropped. */
+  /**
+   * The number of unanswered `subscribe` and `unsubscribe` requests. Until it is 0, the channel's messages are dropped
+   * as outdated.
+   */
   unanswered: number;
-  /** It began during a move, and the old connection has delivered messages since its start. */
+  /** The subscription began during a move, at a position that the old connection has already passed. */
   lagsBehind?: boolean;
 }
 
@@ -24,7 +27,10 @@ export interface ConnectionTarget {
   readonly url: string;
   /** Ask the node to serve the client itself instead of redirecting it. */
   readonly relay: boolean;
-  /** How many earlier attempts to open a socket have timed out since the network was last fast. Each allows more time. */
+  /**
+   * How many attempts to open a socket have timed out since the network was last fast. Each makes the next timeout
+   * longer.
+   */
   readonly timeouts: number;
   /** How many pings in a row the node may leave unanswered. Default 1. */
   readonly pingsMax?: number | undefined;
@@ -37,32 +43,32 @@ export class Connection {
   readonly url: string;
   readonly relay: boolean;
   readonly redirects: number;
-  /** For the next attempt, so including this one. */
+  /** As in `ConnectionTarget`, but including this attempt. The next connection inherits it. */
   timeouts: number;
-  /** The next connection takes this over too. */
+  /** As in `ConnectionTarget`. The next connection inherits it. */
   pingsMax: number;
   phase: ConnectionPhase = 'opening';
   /** When the current phase began. */
   phaseAt: number;
   /** When the last message from the node arrived. */
   heardAt: number;
-  /** When the platform last doubted this connection; undefined once that is settled. */
+  /** When the platform reported that this connection may be dead; undefined if there is no such doubt. */
   doubtedAt: number | undefined;
   /** When the node last refused the token on this connection. */
   refusedAt = -NEVER;
   /** If the node dies, its clients spread their reconnects over this time. */
   spreadMs = 0;
-  /** The node knows keys and edits. */
+  /** The node's release supports keys and edits. */
   knowsKeys = false;
   /** The node's id. */
   node = '';
   /** The URL that the node states as its own. `url` is the one that was opened. */
   nodeUrl = '';
-  /** The reader whose position was sent in `connect`, as that of the user's own channel. */
+  /** The reader of the user's own channel, if its position was sent in `connect`. */
   resumedReader: ChannelReader | undefined;
   readonly channels = new Map<string, ConnectionChannel>();
   readonly #ports: ConnectionPorts;
-  /** Time for the answer to a ping. It is longer if opening the socket has shown that the network is slow. */
+  /** How long to wait for the answer to a ping. It is longer if opening the socket showed that the network is slow. */
   #graceMs = 0;
   #pingedAt = 0;
   /** Pings since the last message from the node. */
@@ -118,8 +124,8 @@ export class Connection {
   }
 
   /**
-   * A WebSocket shows nothing of a frame until all of it has arrived, so a large one on a slow link looks like a stalled node.
-   * The next connection will be sent the same data, and therefore waits longer.
+   * A WebSocket reports nothing until a whole frame has arrived, so a large frame on a slow link looks like a stalled
+   * node. The next connection will get the same data, and therefore waits longer.
    */
   onTimeout(): void {
     if (this.phase === 'opening') this.timeouts++;
@@ -127,8 +133,8 @@ export class Connection {
   }
 
   /**
-   * When to ping a silent connection, or to give it up if the handshake or too many pings are unanswered. Pings are due sooner
-   * while a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
+   * When to ping a silent connection, or to close it if the handshake or too many pings are unanswered. Pings are due
+   * sooner while a publish is unanswered. `waitingSince`: when the oldest such publish was sent.
    */
   dueAt(waitingSince: number): number {
     if (this.phase === 'greeting') return this.phaseAt + TIMEOUTS.connectMs;
@@ -140,8 +146,8 @@ export class Connection {
   }
 
   /**
-   * Returns false if the node still owes an answer, to the handshake or to too many pings. Further pings show the node that the
-   * client is alive, while the node's own ping waits behind a large frame.
+   * Sends a ping, or returns false if the handshake or too many pings are unanswered. Repeated pings show the node that
+   * the client is alive while the node's own ping is stuck behind a large frame.
    */
   ping(now: number): boolean {
     if (this.phase !== 'ready' || this.#pings >= this.pingsMax) return false;

@@ -97,7 +97,7 @@ export class ClientCore extends BaseCore implements ManagedCore {
 
   protected greeting(c: Connection): { user?: string; after?: After } {
     const { user, hasApiKey } = this.#options;
-    // with the API key the node has begun to read that channel already, and would answer a second time
+    // with the API key, the node has already subscribed to the user's channel, and `after` would make it answer twice
     c.resumedReader = hasApiKey ? undefined : this.readers.own;
     return { ...(user && { user }), ...(c.resumedReader && { after: c.resumedReader.resumeAfter }) };
   }

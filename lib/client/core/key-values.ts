@@ -11,7 +11,7 @@ export class KeyValues {
   /** The versions of recent removals, because an older value may still arrive. */
   readonly #removed = new Map<string, string>();
 
-  /** It changes `values` in place, so that a change costs the same however many keys there are. */
+  /** `values` is changed in place, so that the cost of a change does not depend on the number of keys. */
   constructor(values: Map<string, unknown>) {
     this.#values = values;
   }
@@ -33,7 +33,7 @@ export class KeyValues {
     }
     const { key, version } = message as { key: string; version: string };
     const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
-    // a value that is deleted keeps its version
+    // `>=`, because deleting a message removes its value under the same version
     if (isRemoval(message) && version >= known) {
       remember(this.#removed, key, version, CLIENT_LIMITS.versionsMax);
       this.#newest.delete(key);
@@ -46,7 +46,10 @@ export class KeyValues {
   }
 }
 
-/** A deletion has no version, and a reader with a backlog gets it after it has loaded values that are newer. */
+/**
+ * Compares by time, because a deletion has no version. A reader with a backlog may get it after it has loaded newer
+ * values.
+ */
 function isBefore(value: WireMessage, deletion: WireMessage): boolean {
   return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
 }

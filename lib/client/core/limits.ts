@@ -1,4 +1,7 @@
-/** The limits of the client library, and the times that concern only it (see wire/timeouts.ts). docs/client-rules.md quotes them. */
+/**
+ * The limits of the client library, and its own timeouts (shared ones are in wire/timeouts.ts). docs/client-rules.md
+ * quotes them.
+ */
 
 /** The time of an event that is not scheduled. */
 export const NEVER = Number.POSITIVE_INFINITY;
@@ -21,14 +24,23 @@ export const CLIENT_LIMITS = {
   backoffCapMs: 10_000,
   /** When a connection that lasted this long is lost, the backoff starts again from its base. */
   stableMs: 5_000,
-  /** After each attempt to open a socket that has timed out, the next one gets half as much time again, up to this. */
+  /** Each time that opening a socket times out, the next timeout is 1.5 times as long, up to this. */
   openMsMax: 60_000,
-  /** After a connection was given up for silence, the next one may leave this many times as many pings unanswered, up to `pingsMax`. */
+  /**
+   * After a connection was closed for silence, the number of pings that may go unanswered is multiplied by this, up to
+   * `pingsMax`.
+   */
   pingsFactor: 6,
   pingsMax: 36,
-  /** If the platform doubts a connection, and it does not answer a ping within this time, a new one is opened beside it. */
+  /**
+   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second one is
+   * opened.
+   */
   doubtMs: 400,
-  /** If a node relays because the home was unreachable, the client tries the home again after one to two times this long. */
+  /**
+   * A client that is relayed because the owner of its channel was unreachable tries the owner again after one to two
+   * times this.
+   */
   retryHomeMs: 10_000,
   /** Attempts with a new token before giving up. */
   tokenTriesMax: 3,
@@ -47,7 +59,10 @@ export const CLIENT_LIMITS = {
   idsPerChannel: 1_024,
   /** Versions remembered for each channel, of removed keys and of edited messages. */
   versionsMax: 16_384,
-  /** Ids remembered of own messages with `echo: false`: more than can be unanswered. */
+  /**
+   * Ids remembered of this client's messages with `echo: false`. It exceeds the number of publishes that can be
+   * unanswered.
+   */
   unechoedMax: 20_000,
   /** Attempts to get a message that is missing in a publisher's sequence, before a gap is reported. */
   rereadsMax: 2,
@@ -80,7 +95,7 @@ export const CLIENT_LIMITS = {
   deferredMax: 1_024,
 } as const;
 
-/** Sets a key of a map that holds at most `max`. Beyond that, the key that was added first is deleted. */
+/** Sets a key in a map of at most `max` entries. If the map is full, its oldest key is deleted. */
 export function remember<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
   if (map.set(key, value).size > max) map.delete(map.keys().next().value!);
 }

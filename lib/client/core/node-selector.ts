@@ -38,7 +38,7 @@ export class NodeSelector {
 
   /** The address to try now. */
   pick(now: number): string {
-    // if all are to be avoided, this ends where it began
+    // if all addresses are avoided, the loop ends at the one where it began
     for (let i = 0; i < this.#urls.length && this.avoids(this.#urls[this.#index]!, now); i++) this.#selectNext();
     return this.#urls[this.#index]!;
   }

@@ -21,9 +21,9 @@ export type QueryDone = (answer: QueryAnswer | { readonly error: ErrorBody }) =>
 interface PendingQuery {
   readonly query: Query;
   readonly done: QueryDone;
-  /** Until then it is sent again after an error. */
+  /** Until this time, the query is retried after an error. */
   readonly deadlineAt: number;
-  /** When it fails: at its deadline, or later if its answer may be on the way then. */
+  /** When the query fails: at its deadline, or later if an answer may still be on the way. */
   failsAt: number;
   /** The connection on which it was last sent; null while it has to be sent (again). */
   conn: ConnectionId | null;
@@ -72,7 +72,10 @@ export class PendingQueries {
     }
   }
 
-  /** Sends unanswered queries on the connection used from now on, unless it has them: after a failed move it is the old one. */
+  /**
+   * Sends unanswered queries on the new main connection. After a failed move that is the old one, which already has
+   * them.
+   */
   resend(conn: ConnectionId): void {
     for (const pending of this.#queries.values()) {
       if (pending.conn !== conn) this.#sendOn(pending, conn);

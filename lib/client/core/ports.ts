@@ -66,7 +66,7 @@ export interface ClientPorts extends ConnectionPorts {
 /** Shared by the client and the publisher. The defaults are in `CLIENT_LIMITS`. */
 export interface ConnectionOptions {
   readonly urls: readonly string[];
-  /** `callback`: the application gives one when the core calls `requestToken`. */
+  /** `callback`: the application provides a token when the core calls `requestToken`. */
   readonly token?: 'none' | 'callback' | { readonly value: string };
   readonly publishDeadlineMs?: number | undefined;
   readonly backoffBaseMs?: number | undefined;

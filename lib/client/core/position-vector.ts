@@ -25,7 +25,10 @@ export class PositionVector {
     return this.#entries.size > 0;
   }
 
-  /** The last entry that the reader has of this log. If no node has a log, it gets its `lostName`, but it may come back. */
+  /**
+   * The last entry that the reader has of this log. A log that no node has is listed under its `lostName`, but may come
+   * back.
+   */
   lastEntryOf(log: LogId): number {
     const s = this.#entries.get(log) ?? 0;
     return this.#hasLostLogs ? Math.max(s, this.#entries.get(lostName(log)) ?? 0) : s;
@@ -54,10 +57,10 @@ export class PositionVector {
     return this.#othersMatch ? position : this.#formatWithFirst(log);
   }
 
-  /** Adds a position from a node. `unnamedAreLost`: logs that it does not name are lost. */
+  /** Adds a position from a node. With `unnamedAreLost`, logs that it does not name are removed. */
   merge(position: string, unnamedAreLost = false): void {
     const named = parsePosition(position);
-    // a position with many logs leaves out the oldest: in `#entries`, those before the first that it names
+    // a position with many logs omits the oldest, so remove the logs in `#entries` before the first one that it names
     if (unnamedAreLost || named.size >= NEWEST_LOGS)
       for (const log of [...this.#entries.keys()])
         if (!named.has(log)) this.#entries.delete(log);

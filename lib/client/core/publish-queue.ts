@@ -8,7 +8,10 @@ import type { ErrorBody } from '../../wire/errors.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 
-/** `queued`: behind the window. `waiting`: in it, until it can be sent or sent again. `sent`: in it, without an answer yet. */
+/**
+ * `queued`: behind the window. `waiting`: in the window, to be sent or resent. `sent`: in the window, awaiting an
+ * answer.
+ */
 export type PublishState = 'queued' | 'waiting' | 'sent' | 'done';
 
 export class PendingPublish {
@@ -22,11 +25,11 @@ export class PendingPublish {
   state: PublishState = 'queued';
   /** The name of the publisher session that numbers it. */
   publisher = '';
-  /** Its number there; 0 while it is queued, and if it has an explicit id. */
+  /** Its number in that session; 0 while it is queued, and always if it has an explicit id. */
   seq = 0;
   /** When it was first sent with its current number; 0 before that. */
   firstSentAt = 0;
-  /** The errors of all earlier attempts rule out that it is stored. An unanswered attempt does not count. */
+  /** True while no earlier attempt can have stored it. The attempt in flight, if any, is not considered. */
   isNotStored = true;
   lastError: ErrorBody | undefined = undefined;
 
@@ -43,7 +46,7 @@ export class PendingPublish {
     this.#done(outcome);
   }
 
-  /** Gives up a message with `keep: false`, delivered or not. It would soon be outdated, so this is not an error. */
+  /** Ends a message with `keep: false`, delivered or not. It would soon be outdated, so this is not an error. */
   drop(): void {
     this.end({ id: this.id ?? '', channel: this.item.channel, position: '', copies: 0 });
   }
@@ -76,13 +79,16 @@ export class PublishQueue {
   readonly window: PendingPublish[] = [];
   /** Nothing is sent before this time. */
   retryAt = 0;
-  /** No publish misses its deadline before this time. */
+  /** The deadlines of all publishes in this queue are extended to at least this time. */
   extendedTo = 0;
   /** When the application last published. */
   usedAt = NEVER;
   /** Failures since the last success. The delay before the next attempt grows with them. */
   tries = 0;
-  /** A number may never reach the nodes, or they have forgotten the session. Nothing more is sent until a new one begins. */
+  /**
+   * The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session
+   * begins.
+   */
   isBroken = false;
   /** The error without `retry` that has broken the session, if that was the cause. */
   refusal: ErrorBody | undefined;
@@ -109,8 +115,9 @@ export class PublishQueue {
   }
 
   /**
-   * The next queued publish may be sent now. One with an explicit id has no number to keep it in order, so it is sent alone. None
-   * follows one with `ifAbsent`, which is often refused: the node would hold the later ones, and its answer, waiting for that number.
+   * Whether the next queued publish may be sent now. One with an explicit id has no number to keep it in order, so it
+   * is sent alone. Nothing is sent behind one with `ifAbsent`, because that is often refused: the node would then hold
+   * back the later publishes, and its answer, while it waits for the refused number.
    */
   get hasNext(): boolean {
     const { length } = this.window;
@@ -157,7 +164,7 @@ export class PublishQueue {
     this.window.length = 0;
     for (const publish of notStored) {
       publish.state = 'queued';
-      // in case a node did store it: by this id readers recognise the duplicate
+      // keep the first id, so that readers recognise the duplicate in case a node did store it
       if (publish.firstSentAt !== 0) publish.id ??= `${this.publisher}.${publish.seq}`;
       publish.seq = 0;
       publish.firstSentAt = 0;

@@ -29,13 +29,19 @@ interface FrameDraft {
 
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
-/** In place of a connection to an older node, which would store a key or an edit as an ordinary message. Its frames are refused. */
+/**
+ * A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail
+ * locally.
+ */
 const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
-  /** The application's, which is strict. The default is extended while a backlog is being stored. */
+  /**
+   * The application's deadline, which is strict. If undefined, the default applies, and is extended while a backlog is
+   * stored.
+   */
   readonly #deadlineMs: number | undefined;
   readonly #limits: PublishLimits;
   readonly #queues = new Map<string, PublishQueue>();
@@ -43,7 +49,10 @@ export class PublishSender {
   readonly #dueQueues = new Set<PublishQueue>();
   /** Unanswered frames by `ref`, the oldest first. */
   readonly #frames = new Map<number, SentFrame>();
-  /** The last frames whose publishes were sent again for lack of an answer. A slow app may only have delayed it. */
+  /**
+   * The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app
+   * delayed it.
+   */
   readonly #overdue = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
   #ephemerals: PendingPublish[] = [];
@@ -71,12 +80,15 @@ export class PublishSender {
     return this.#windowCount + this.#queuedCount;
   }
 
-  /** Queries take their `ref` from here too, because an error names nothing else. */
+  /** Queries take their `ref` from here too, because an error identifies its request only by `ref`. */
   nextRef(): number {
     return ++this.#lastRef;
   }
 
-  /** `ownId`: an id that nothing else has. Unlike `item.id`, it lets the message have a number, and so be sent with others. */
+  /**
+   * `ownId`: an id that is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be
+   * pipelined.
+   */
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#sweepAt === NEVER) this.#sweepAt = now + CLIENT_LIMITS.sweepMs;
     if (item.kind === 'ephemeral') {
@@ -138,7 +150,7 @@ export class PublishSender {
     const isOverdue = this.#overdue.delete(ref);
     for (const [i, publish] of frame.publishes.entries()) {
       const outcome = results[i] ?? { error };
-      // an error says nothing about the later attempt
+      // an error in an overdue answer says nothing about the later attempt
       if (!isOverdue || !('error' in outcome)) this.#onOutcome(publish, outcome, now);
     }
     this.#continueQueues(frame, now);
@@ -197,7 +209,7 @@ export class PublishSender {
       this.#windowCount++;
       this.#queuedCount--;
     }
-    // other channels take up the whole window
+    // other channels use up `windowMax`, so extend this queue's deadlines while they make progress
     if (queue.window.length === 0) queue.extendedTo = this.#extendedTo;
   }
 
@@ -243,15 +255,15 @@ export class PublishSender {
       queue.isBroken = true;
     } else if (error.retry) {
       publish.state = 'waiting';
-      // the channel waits for its turn behind others
+      // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
-      // no other error with `retry` rules out that a node has stored it
+      // of the remaining retryable errors, only these two rule out that a node has stored it
       else publish.isNotStored &&= /order|draining/.test(error.code);
       this.#delay(queue, now, error.code);
     } else {
       // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
       for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
-      // the owner has looked for an earlier attempt, and one that turns up later has no effect
+      // with these errors, the owner has found no earlier attempt, and one that arrives later has no effect
       publish.isNotStored ||= /exists|deleted/.test(error.code);
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
@@ -283,7 +295,7 @@ export class PublishSender {
       queue = this.#queues.get(publish.item.channel);
       if (queue === undefined) continue;
       if (queue.isBroken) this.#repairQueue(queue, now);
-      // `flush` decides whether its delay is over, because `now` of a lost connection is only when it was last heard
+      // leave the delay check to `flush`, because for a lost connection `now` is only the time of its last message
       if (!queue.isIdle) this.#schedule(queue);
     }
   }
@@ -297,12 +309,13 @@ export class PublishSender {
     this.#windowCount -= windowLength;
     this.#queuedCount += windowLength - uncertain.length;
     for (const publish of uncertain) publish.end(uncertainOutcome(publish, 'an earlier publish to the channel failed'));
-    // only a message with an explicit id can still succeed after the end, because it may be stored already
+    // once the channel has ended, only a message with an explicit id can succeed, because it may already be stored
     for (const publish of refusal?.code === 'ended' ? queue.takeNumbered() : []) {
       this.#queuedCount--;
       publish.end({ error: refusal! });
     }
-    // a refusal ends a publish, but other causes may break one session after another, so wait after the second in a row
+    // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second
+    // in a row
     if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }

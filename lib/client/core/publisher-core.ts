@@ -154,7 +154,7 @@ export class PublisherCore extends BaseCore {
 
   // routing
 
-  /** Returns the connection to the owner, or else any other; null if none is ready, or to wait a moment for the owner's. */
+  /** The connection to the owner, or else any other. Null if none is ready, or if the owner's is worth a short wait. */
   #route(channel: string, now: number): Connection | null {
     const owner = this.ownerOf(channel);
     if (owner !== undefined) {
@@ -183,7 +183,10 @@ export class PublisherCore extends BaseCore {
     for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);
   }
 
-  /** Fetches the table, after each failure from the next node: first connected ones, then configured ones, then others. */
+  /**
+   * Fetches the table. After each failure it asks the next node: connected ones first, then configured ones, then the
+   * others.
+   */
   #fetchTable(): void {
     if (this.#fetching || this.isClosed) return;
     this.#fetching = true;

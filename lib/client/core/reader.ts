@@ -26,7 +26,7 @@ interface PublisherProgress {
 
 /** Where and when a message with an id of its own was stored. */
 interface KnownId {
-  /** Null for a deletion, whose id no clearing frees. '' if the log is unknown. */
+  /** Null for a deletion, whose id stays taken even if the history is deleted. '' if the log is unknown. */
   readonly log: string | null;
   readonly time?: number;
   /** `#gapCount` at that time. */
@@ -51,7 +51,7 @@ export class ChannelReader {
   hasNewToken = false;
   /** The members of the channel; null if the application does not want presence. */
   members: ChannelMembers | null = null;
-  /** The last gap that a node has reported, as text. */
+  /** The reason and position of the last gap that a node reported, to recognise a repeat. */
   lastGap = '';
   /** Where to subscribe again after `check` has found a hole. */
   rewindTo = '';
@@ -103,7 +103,10 @@ export class ChannelReader {
     return this.knownPosition ?? this.#after;
   }
 
-  /** Sets the first position of a subscription from `now` or `last-50`. From `start`, messages before `position` will follow. */
+  /**
+   * Sets the first position of a subscription from `now` or `last-50`. Not from `start`, where earlier messages will
+   * follow.
+   */
   onSubscribed(position: string): void {
     this.started = true;
     this.awaitsToken = false;
@@ -112,7 +115,7 @@ export class ChannelReader {
     this.#isPositionKnown = true;
   }
 
-  /** If the message is new, call `accept` next. For a duplicate, this method has already done so. */
+  /** If the result is `new`, call `accept` next. For a duplicate, this method has already called it. */
   check(m: WireMessage): MessageCheck {
     // it is not stored, so there is no entry to recognise it by
     if (m.keep === false) return 'new';
@@ -146,7 +149,7 @@ export class ChannelReader {
     const position = this.#vector.advance(m.position, log, s);
     if (m.publisher !== undefined && m.seq !== undefined)
       this.#noteProgress(identityOf(m.user, m.publisher), m.seq, position);
-    // a clearing that has already freed the id may be what erased it
+    // skip an erased message, because the deletion of the history that erased it may already have freed its id
     if (!hasDerivedId(m) && !m.erased)
       remember(
         this.#ids,
@@ -170,7 +173,8 @@ export class ChannelReader {
   /** Messages before `position` are missing. For `unknown` and `lost`, the logs that `position` does not name are gone too. */
   onGap(position: string, reason: GapReason): void {
     this.#vector.merge(position, reason !== 'size' && reason !== 'age' && reason !== 'overflow');
-    // a deletion of the history may be among the missing messages. But after a split, `size` also precedes true duplicates
+    // the missing messages may include a deletion of the history; but after a partition, real duplicates may follow a
+    // `size` gap
     this.freeIds(reason === 'size');
     this.allowJumps();
   }
@@ -212,13 +216,18 @@ export class ChannelReader {
     return 'hole';
   }
 
-  /** Whether the reader has the message, by its id. For another session's `<publisher>.<seq>`, that session's progress tells. */
+  /**
+   * Whether the reader has a message with this id. An id `<publisher>.<seq>` of another session is checked by that
+   * one's progress.
+   */
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
     if (known !== undefined) {
-      // after a gap the nodes may have forgotten the id, and the state must follow theirs
+      // after a gap the nodes may have forgotten the id and stored the value again, and the client's state must match
+      // theirs
       if (m.key && known.gapCount !== this.#gapCount) return false;
-      // an owner puts an id into its log again only if the id is free, as it may be some time after its message was removed
+      // the same id twice in one log is a new message: an owner only reuses an id that became free after its message
+      // was removed
       const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       return isNear && (m.seq !== undefined || known.log !== log);
     }

@@ -1,4 +1,4 @@
-/** The token that connections bring, and when to ask the application for a new one. */
+/** The token that connections send, and when to ask the application for a new one. */
 import { CLOSE } from '../../wire/errors.js';
 import { backoffMs } from './backoff.js';
 import type { Connection } from './connection.js';
@@ -15,7 +15,7 @@ export class Token {
   #isRequested = false;
   /** Consecutive tokens that a node has refused. */
   #tries = 0;
-  /** Consecutive connections that a node has refused for now. */
+  /** Consecutive connections that a node has refused temporarily (45xx). */
   #refusals = 0;
 
   constructor(options: ConnectionOptions, ports: ConnectionPorts) {
@@ -25,12 +25,12 @@ export class Token {
     if (typeof options.token === 'object') this.value = options.token.value;
   }
 
-  /** The application has to give a token before a connection is opened. */
+  /** Whether the application must provide a token before a connection is opened. */
   get isMissing(): boolean {
     return this.#isRenewable && this.value === undefined;
   }
 
-  /** Asks the application for a new token. Returns false if it cannot give one. */
+  /** Asks the application for a new token. Returns false if it has no `getToken`. */
   request(): boolean {
     this.requestAt = NEVER;
     if (this.#isRenewable && !this.#isRequested) this.#ports.requestToken();
@@ -38,7 +38,7 @@ export class Token {
     return this.#isRenewable;
   }
 
-  /** `value` is undefined to do without the current token from now on. */
+  /** Undefined discards the current token. A fixed token is never changed. */
   set(value: string | undefined): void {
     if (this.#isRenewable) this.value = value;
   }
@@ -67,8 +67,9 @@ export class Token {
   }
 
   /**
-   * Counts connections that were refused with 45xx, and returns whether to try a new token. This one may be signed with a key that
-   * was replaced, or not be valid yet, and then a new one would not be either. So each is kept for longer than the last.
+   * Counts connections that were refused with 45xx, and returns whether to try a new token. A new one helps if the
+   * signing key was replaced, but not if tokens are not valid yet. So it is only tried after refusal 1, 16, 32, 64 and
+   * so on.
    */
   isDoubtedAfter(c: Connection, code: number): boolean {
     if (c.phase !== 'greeting' || code < CLOSE.internal) return false;

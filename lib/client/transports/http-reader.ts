@@ -29,19 +29,21 @@ export interface ReaderHost {
   request(url: string, body?: string, signal?: AbortSignal, accept?: string): Promise<Response>;
   /** A stream or poll was answered. */
   onReading(response: Response): void;
-  /** Rejects if the node now takes the client for another user, because its cookie has changed. */
+  /** Rejects if the node now sees the client as a different user, because its cookie has changed. */
   checkUser(): Promise<void>;
   deliver(message: ServerMessage): void;
   fail(code: number, reason: string): void;
 }
 
-/** Each `subscribe` makes a new one, so that requests from before it deliver nothing to it. */
+/**
+ * A subscription. Each `subscribe` creates a new object, so that responses to earlier requests are not delivered to it.
+ */
 interface Wanted {
   /** Where the subscription starts, or the position after the last poll. */
   after: After;
   /** The core has received `subscribed`. */
   isActive: boolean;
-  /** A stream has delivered it last, so only the core knows its position. */
+  /** Its last delivery came from a stream, so only the core knows its position. */
   isStreamed?: boolean;
 }
 
@@ -49,26 +51,26 @@ type Batch = readonly (readonly [string, Wanted])[];
 
 /** How long the node holds a poll if the channels take several polls, which may occupy all connections of a browser. */
 const SHARED_WAIT_MS = 1_000;
-/** A client that may not keep a request open polls this briefly, and then pauses. */
+/** A client that may not keep a request open (tabs.ts) polls for only this long, and then pauses. */
 const BRIEF_WAIT_MS = 150;
 /** If the first bytes of a stream take longer, a proxy may be holding them back, so the client polls instead. */
 const FIRST_BYTES_MS = 5_000;
 /** Half of what nginx accepts. */
 const URL_CHARS_MAX = 4_000;
-/** Nodes of earlier releases refuse to read with POST, and so may a proxy. It is tried again after this time. */
+/** Nodes of earlier releases refuse reads with POST, and so may a proxy. POST is then tried again after this time. */
 const POST_RETRY_MS = 60_000;
 
 export class HttpReader {
-  /** The answer to a poll is arriving. On a slow network it may hold up the answer to a ping. */
+  /** True while the answer to a poll is downloading. On a slow network that may delay the answer to a ping. */
   isDownloading = false;
   readonly #host: ReaderHost;
   readonly #context: TransportContext;
   readonly #wanted = new Map<string, Wanted>();
   #usesStreams: boolean;
   #tabs: Tabs | undefined;
-  /** Aborted by each change of what the request must contain. */
+  /** Aborted whenever the request must change, such as after a new subscription. */
   #round = new AbortController();
-  /** Two while one replaces the other. */
+  /** The open streams: normally one, and two while one replaces the other. */
   readonly #streams = new Set<AbortController>();
   #postsAgainAt = 0;
   #heardAt = 0;
@@ -129,7 +131,7 @@ export class HttpReader {
         await Promise.all(batches.map((batch) => this.#poll(batch, 0)));
       } else {
         this.#closeStreams();
-        // changes do not interrupt a brief poll, so that messages arrive however often there is one
+        // changes do not interrupt a brief poll, so that messages arrive even if changes are frequent
         const isBrief: boolean = wasInterrupted || !mayHold;
         const waitMs = isBrief ? BRIEF_WAIT_MS : batches.length > 1 ? SHARED_WAIT_MS : TIMEOUTS.pollWaitMs;
         const polls = Promise.all(batches.map((batch) => this.#poll(batch, waitMs, isBrief ? undefined : signal)));
@@ -177,7 +179,7 @@ export class HttpReader {
       if (done) throw new Error('the stream has ended');
       onBytes();
       this.#heardAt = performance.now();
-      // heartbeats are comments, which are no events
+      // any bytes count as a pong, because heartbeats are SSE comments, which produce no events
       this.#host.deliver({ type: 'pong' });
       for (const { event, data } of parser.push(value)) {
         const frame = decodeFrame(data, this.#context.parseJson) as ServerMessage & { code: number; reason: string };
@@ -221,7 +223,7 @@ export class HttpReader {
     this.#host.deliver(decodeAllData(message));
   }
 
-  /** Asks for a stream or, with `waitMs`, for a poll. It uses POST only for what a URL cannot say. */
+  /** Requests a stream or, with `waitMs`, a poll. Uses POST only if the request cannot be expressed as a URL. */
   #request(batch: Batch, waitMs: number | undefined, signal?: AbortSignal): Promise<Response> {
     // `moves`: this is halod's client, which can follow a redirect and come back
     const [path, parameter, accept] =
@@ -249,7 +251,7 @@ export class HttpReader {
     const concernsChannel = closeCode === CLOSE.badFrame || closeCode === CLOSE.forbidden;
     if (concernsChannel && this.#host.ownChannel) await this.#host.checkUser();
     if (concernsChannel && batch.length > 1) {
-      // find out which channels are refused; if none is by itself, the pause keeps the requests from racing
+      // bisect to find the refused channels; the pause prevents a busy loop if no single channel is refused
       for (const part of halves(batch).flatMap((half) => this.#split(half))) await this.#poll(part, 0);
       await pause(this.#round.signal, TIMEOUTS.pollPauseMs);
     } else if (concernsChannel && channel !== this.#host.ownChannel) {
@@ -270,7 +272,7 @@ export class HttpReader {
     return this.#context.readerOf!(channel)?.members?.requestAt(performance.now());
   }
 
-  /** A word such as `now`, or '' for a position. */
+  /** The channel's start if that is a word such as `now`; '' if it is a position. */
   #wordOf(channel: string): string {
     const after = this.#afterOf(channel);
     return isStartWord(after) ? after : '';
@@ -285,7 +287,7 @@ export class HttpReader {
     );
   }
 
-  /** The channels for each request. */
+  /** Splits the channels into as many requests as are needed. */
   #split(batch: Batch): Batch[] {
     return this.#mayPost || batch.length < 2 || this.#fitsUrl(batch)
       ? [batch]

@@ -3,7 +3,10 @@ import { CLOSE, CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '..
 
 export interface HttpRefusal {
   readonly error: ErrorBody;
-  /** For the connection, such as 4401 for 401. After a 5xx the client tries again, as if the node were draining. */
+  /**
+   * The close code for the connection, such as 4401 for 401. After a 5xx the client retries, as if the node were
+   * draining.
+   */
   readonly closeCode: number;
   readonly isFromNode: boolean;
 }
@@ -12,7 +15,7 @@ export async function refusalOf(response: Response): Promise<HttpRefusal> {
   const { status } = response;
   const body = (await response.json().catch(() => null)) as { error?: ErrorBody } | null;
   const isFromNode = body?.error?.retry !== undefined && body.error.code in ERRORS;
-  // a proxy may check tokens too, and will not accept the same body later
+  // a proxy's 401 and 413 count too: it may check tokens itself, and will not accept the same body later
   const code = status === 401 ? 'unauthorized' : status === 413 ? 'too-large' : 'unavailable';
   return {
     error: isFromNode ? body.error! : new HalodError(code, `HTTP status ${status}, not from a node`).toBody(),

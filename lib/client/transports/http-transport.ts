@@ -45,7 +45,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   #relay: boolean | undefined;
   /** The node is on another origin, and wants the page's cookies. */
   #sendsCookies = false;
-  /** Stands for the nodes that have failed, if all share one address. */
+  /** A value that identifies the set of failed nodes, for clusters whose nodes share one address. */
   #failed: string | undefined;
   #connected!: ServerMessageOf<'connected'>;
 
@@ -112,7 +112,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     const previous = this.#url;
     const url = response.url.replace(/\/v1\/\w+\?.*/, '');
     this.#url = url;
-    // a poll has no `connected` that would say which node to avoid if this one falls silent
+    // a poll has no `connected`, so make one up: the core needs to know which node to avoid if it falls silent
     if (response.redirected && response.url.includes('/v1/poll?'))
       this.deliver({ ...this.#connected, url, next: [previous, ...this.#connected.next] });
     if (!this.isClosed) this.#events.onWorking();
@@ -137,7 +137,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     return `${this.#url}${path}?${search}`;
   }
 
-  /** The reader aborts a signal of its own when it is closed. */
+  /** The reader passes its own `signal`, which it aborts when it is closed. */
   request(url: string, body?: string, signal = this.#requests.signal, accept = '*/*'): Promise<Response> {
     const { apiKey } = this.#context;
     const headers: Record<string, string> = { accept };
@@ -162,7 +162,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.#reader.subscribe(channel, after);
   }
 
-  /** The core counts on an answer to each `subscribe`, even if the subscription never started. */
+  /** The core expects an answer to each `subscribe`, even if the subscription never started. */
   #answerReplaced(channel: string): void {
     if (!this.#reader.isUnanswered(channel)) return;
     this.#deliverLater({ type: 'subscribed', channel, position: formatPosition(EMPTY_POSITION), recovered: false });
@@ -178,7 +178,10 @@ class HttpTransport implements TransportConnection, ReaderHost {
     if (!this.isClosed) this.#events.onOpen();
   }
 
-  /** Resolves with whether the node wants cookies. Nodes of earlier releases refuse the question, which shows that they are there. */
+  /**
+   * Resolves with whether the node wants cookies. Nodes of earlier releases refuse this request, which still shows they
+   * are up.
+   */
   async #greetNode(): Promise<boolean> {
     const response = await this.request(`${this.#url}${this.#path}?hello=node`);
     this.helloUrl = response.url;
@@ -189,7 +192,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
       return cookies;
     }
     const { error, isFromNode } = await refusalOf(response);
-    // after 401 the client asks for a token, which this request does not have
+    // a 401 is expected, because this request has no token; the client sends one with the next request
     if (isFromNode || response.status === 401) return false;
     throw new Error(error.message);
   }
@@ -223,7 +226,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
     this.#subscribe(this.ownChannel, message.after);
   }
 
-  /** Earlier releases name the user at a path that a proxy may block, and in the first line of a stream. */
+  /** Earlier releases name the user at `/v1/user`, which a proxy may block, and in the first line of a stream. */
   async #askEarlierNode(): Promise<Response> {
     const answer = await this.request(this.urlFor('/v1/user', [])).catch(() => undefined);
     if (answer && answer.status !== 404) return answer;

@@ -1,7 +1,7 @@
 /**
- * Over HTTP/1.1 a browser has six connections to a host, for all tabs together. So the clients in the tabs of a site agree on
- * which of them may keep a request open: the visible ones first, then those that were seen last. A tab that crashes keeps its
- * place, which only makes others poll.
+ * Over HTTP/1.1, a browser allows six connections to a host for all tabs together. So the clients in a site's tabs
+ * agree on which of them may keep a request open: visible ones first, then the most recently visible. A tab that
+ * crashes keeps its place, which only means that others poll.
  */
 
 /** The other three connections remain for pages, publishes and short polls. */
@@ -12,7 +12,7 @@ export class Tabs {
   /** Whether this client may keep a request open. */
   mayHold = true;
   readonly #id = Math.random();
-  /** The highest ranks may hold. It is 0 for a client that is gone or frozen. */
+  /** The clients with the highest ranks may keep a request open. The rank is 0 for a client that is gone or frozen. */
   #rank = 0;
   /** The ranks of the other clients, by their ids. */
   readonly #ranks = new Map<number, number>();
@@ -20,7 +20,7 @@ export class Tabs {
   #channel: BroadcastChannel | undefined;
   readonly #onChange: () => void;
 
-  /** `askedUrl` was fetched before, so the browser knows its version of HTTP. */
+  /** `askedUrl` has already been fetched, so the browser knows which version of HTTP its host uses. */
   constructor(askedUrl: string, onChange: () => void) {
     this.#onChange = onChange;
     try {

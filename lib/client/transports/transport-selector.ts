@@ -69,7 +69,7 @@ class FallbackConnection implements TransportConnection {
   readonly #attempts = new Map<Candidate, TransportConnection | undefined>();
   #opened: TransportConnection | undefined;
   #hasReceived = false;
-  /** Why the last transport failed that can work on this platform. */
+  /** The last failure of a transport that can work on this platform. */
   #failure: [code: number, reason: string] | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 

@@ -25,12 +25,12 @@ export interface TransportConnection {
 export interface TransportContext {
   /** The API key of an app, sent as `Authorization: Bearer`. */
   readonly apiKey: string | undefined;
-  /** The user whom an app with the API key acts as. */
+  /** The user on whose behalf an app with the API key connects. */
   readonly user?: string;
   parseJson(text: string): unknown;
   /** Milliseconds since this client was created. The node refuses it if the app has disconnected its user since then. */
   clientAgeMs(): number;
-  /** Where the client is in a channel, and what it wants to know of it. A publisher reads no channels. */
+  /** The client's position in a channel, and its members. Absent for a publisher, which reads no channels. */
   readerOf?(channel: string): Pick<ChannelReader, 'knownPosition' | 'members'> | undefined;
 }
 
