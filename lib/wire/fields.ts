@@ -23,3 +23,11 @@ export function list(value: unknown, max = Number.POSITIVE_INFINITY): readonly u
   if (!Array.isArray(value) || value.length > max) fail('not a list within its limit');
   return value;
 }
+
+export function bool(value: unknown): boolean {
+  return typeof value === 'boolean' ? value : fail('not a boolean');
+}
+
+export function bytes(value: unknown): Uint8Array {
+  return value instanceof Uint8Array ? value : fail('not bytes');
+}

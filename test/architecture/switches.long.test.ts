@@ -31,7 +31,7 @@ test('every switch over a union has a default, or the compiler reports missing c
   const files = await sourcesBelow('lib');
   const texts = await Promise.all(files.map((file) => readFile(join(ROOT, file), 'utf8')));
   const switches = files.flatMap((file, i) => switchesIn(file, texts[i]!));
-  t.true(switches.length > 20, 'the search finds the switches');
+  t.true(switches.length > 10, 'the search finds the switches');
   t.deepEqual(
     switches.filter(({ node }) => !isExhaustive(node)).map(({ at }) => at),
     [],

@@ -106,5 +106,5 @@ test('a publish with a tagged field is not forwarded to a node that would drop t
 
 test('a malformed message is left for the core to refuse', (t) => {
   for (const message of [[55, 'text'], [55, FORWARDS.subarray(0, 9)], [47, 'c', 1, 0, [['short']]], [52]])
-    t.throws(() => fromV1(message).map(decodeRouting), { message: /^no routing message/ });
+    t.throws(() => fromV1(message).map(decodeRouting), { message: /^no message has the number/ });
 });
