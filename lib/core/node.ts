@@ -56,6 +56,7 @@ export class Core {
   #startedAt = 0;
   /** This node's view of the members has changed. */
   #viewChanged = true;
+  /** The next table, or the one for homes, has changed. */
   #planChanged = false;
   #tableChanged = false;
   /** Newly served slots, until `#onOwnershipChange` notifies the other parts. */
@@ -143,24 +144,7 @@ export class Core {
   /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
   tick(now: number): void {
     this.slices.setTime(now);
-    this.#parts.clock.tick(now);
-    this.membership.tick(now);
-    this.channels.tick(now);
-    this.#parts.publishRouter.tick(now);
-    this.#parts.feeds.tick(now);
-    this.#parts.peerReaders.tick(now);
-    this.#parts.earlyInterests.tick(now);
-    this.#parts.remoteReads.tick(now);
-    this.#parts.queries.tick(now);
-    this.#parts.presence.tick(now);
-    this.#parts.revocationSpread.tick(now);
-    this.#parts.surveys.tick(now);
-    this.sessions.tick(now);
-    this.#parts.balance.tick(now);
-    this.#parts.sessionMoves.tick(now);
-    this.#parts.lifecycle.tick(now);
-    this.#parts.network.tick(now);
-    this.#parts.reachability.tick(now);
+    for (const part of this.#parts.timed) part.tick(now);
     this.#afterInput(now);
   }
 
@@ -205,7 +189,8 @@ export class Core {
     this.slices.run(now);
     if (this.#planChanged) this.#onPlanChange(now);
     if (this.channels.needsFlush(now) || this.#ownershipChanged) this.#requestFlush();
-    this.#updateWakeAt(now);
+    this.#wakeAt = this.slices.nextWakeAt();
+    for (const part of this.#parts.timed) this.#wakeAt = Math.min(this.#wakeAt, part.nextWakeAt?.(now) ?? this.#wakeAt);
   }
 
   // links deliver frames in order; when one breaks, the last frames may be lost
@@ -302,7 +287,7 @@ export class Core {
   publish(request: AppendRequest, now: number): void {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
-    // no owner is known yet, and the publisher should not wait any longer
+    // a node that has not found its cluster knows no owner, and after a moment its publishers had better try another node
     const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
     if (isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS) return request.done(STARTING);
     this.#parts.publishRouter.publish(request, now);
@@ -414,33 +399,12 @@ export class Core {
     else this.#requestFlush();
   }
 
-  #updateWakeAt(now: number): void {
-    this.#wakeAt = Math.min(
-      this.slices.nextWakeAt(),
-      this.membership.nextWakeAt(),
-      this.channels.nextWakeAt(),
-      this.#parts.publishRouter.nextWakeAt(now),
-      this.#parts.feeds.nextWakeAt(now),
-      this.#parts.earlyInterests.nextWakeAt(),
-      this.#parts.remoteReads.nextWakeAt(),
-      this.#parts.queries.nextWakeAt(),
-      this.#parts.presence.nextWakeAt(),
-      this.#parts.revocationSpread.nextWakeAt(),
-      this.#parts.surveys.nextWakeAt(),
-      this.sessions.nextWakeAt(now),
-      this.#parts.balance.nextWakeAt(),
-      this.#parts.sessionMoves.nextWakeAt(),
-      this.#parts.lifecycle.nextWakeAt(),
-      this.#parts.network.nextWakeAt(),
-    );
-  }
-
   #onViewChange(now: number): void {
     this.#viewChanged = false;
     if (!this.membership.isTableOutdated) this.placement.planNext();
-    // publishes wait while some nodes have adopted a table and others have not, so one that is ready is adopted at once
+    // publishes wait while nodes have different tables, so a table that has been computed in advance is adopted at once
     else if (this.placement.hasPlanComeTrue) this.membership.hurryTable(now);
-    // the plan is kept until then, so that a node that has just joined goes on getting its copies
+    // the planned table is kept until the new one is adopted, so that a node that has just joined goes on getting its copies
     else this.placement.prepare();
   }
 
@@ -455,13 +419,12 @@ export class Core {
     const previousIteration = this.placement.table.iteration;
     this.placement.adopt();
     const { table } = this.placement;
-    // a member that only others have met may not exist
+    // a member that this node has only heard of may not exist, so it does not count as live
     const members = this.membership.members().filter((m) => isLive(m) && m.met);
     const live = members.map((m) => ({ id: m.id, generation: m.record.generation }));
     const listed = table.members.map(({ id }) => this.membership.get(id)!);
-    const machines = countMachines(
-      listed.filter((m) => isLive(m) || !this.#parts.memberMemory.hasStoppedWithPreviousProcess(m)),
-    );
+    const { memberMemory } = this.#parts;
+    const machines = countMachines(listed.filter((m) => isLive(m) || !memberMemory.hasStoppedWithPreviousProcess(m)));
     this.channels.setTable(table, live, now, machines);
     this.placement.planNext();
     // links silently drop frames to a peer that has just failed, so requests to it will not be answered

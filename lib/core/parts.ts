@@ -37,6 +37,8 @@ import { Slices } from './slices.js';
 export type { CoreOptions } from './basics.js';
 
 import type { NodeId } from '../wire/ids.js';
+import { encodeMembership } from '../wire/membership.js';
+import { encodeReplication } from '../wire/replication.js';
 import type { Basics, CoreCallbacks, CoreOptions } from './basics.js';
 import type { ChannelsPorts } from './channel/ports.js';
 import type { MembershipPorts } from './membership/types.js';
@@ -76,6 +78,8 @@ export class Parts implements Basics {
   readonly surveys: Surveys;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
+  /** The parts that act when time passes, in the order in which they do. One without `nextWakeAt` needs no timer of its own. */
+  readonly timed: readonly { tick(now: number): void; nextWakeAt?(now: number): number }[];
 
   constructor(options: CoreOptions, ports: NodePorts, core: CoreCallbacks) {
     this.self = options.membership.id;
@@ -123,12 +127,32 @@ export class Parts implements Basics {
     this.reachability = new Reachability(this);
     // last, because it makes a copy of this object for its own parts
     this.presence = new ChannelPresence(this);
+    this.timed = [
+      this.clock,
+      this.membership,
+      this.channels,
+      this.publishRouter,
+      this.feeds,
+      this.peerReaders,
+      this.earlyInterests,
+      this.remoteReads,
+      this.queries,
+      this.presence,
+      this.revocationSpread,
+      this.surveys,
+      this.sessions,
+      this.balance,
+      this.sessionMoves,
+      this.lifecycle,
+      this.network,
+      this.reachability,
+    ];
   }
 
   #membershipPorts(): MembershipPorts {
     const { ports, core } = this;
     return {
-      send: (to, url, message) => this.network.sendMembership(to, url, message),
+      send: (to, url, message) => this.network.sendToAnyNode(to, url, encodeMembership(message)),
       dial: (url) => ports.dial(url),
       close: (peer) => ports.closeLink(peer, 'unneeded', 'no longer needed'),
       closeIfSilent: (peer) => ports.closeSilentLink(peer),
@@ -148,7 +172,7 @@ export class Parts implements Basics {
   #channelsPorts(startsAlone: boolean): ChannelsPorts {
     const { ports, core } = this;
     return {
-      send: (to, message) => this.network.sendReplication(to, message),
+      send: (to, message) => this.network.send(to, encodeReplication(message)),
       random: ports.random,
       slices: this.slices,
       journal: ports.journal,

@@ -3,17 +3,11 @@
  * nodes send each other every two seconds.
  */
 import type { AppendResult } from '../wire/entry.js';
-import { lengthOf } from '../wire/entry-head.js';
 import type { Forward } from '../wire/forwards.js';
 import { WIRE_WITH_KEYS } from '../wire/handshake.js';
 import type { NodeId } from '../wire/ids.js';
-import { encodeMembership, type MembershipMessage } from '../wire/membership.js';
 import { encodeFrame } from '../wire/peer-frame.js';
-import { encodePresence, type PresenceMessage } from '../wire/presence.js';
-import { encodeReplication, type ReplicationMessage } from '../wire/replication.js';
-import { encodeRevocations, type RevocationMessage } from '../wire/revocations.js';
 import { type EncodedMessage, encodeRouting, type RoutingMessage } from '../wire/routing.js';
-import { encodeSurvey, type SurveyMessage } from '../wire/surveys.js';
 import type { Basics } from './basics.js';
 import { WAITING_REQUESTS_MS } from './channel/lease.js';
 import type { ClusterClock } from './clock.js';
@@ -25,8 +19,6 @@ import type { Placement } from './placement.js';
 export const REPORT_INTERVAL_MS = 2_000;
 /** The only release that speaks a wire version below `WIRE_WITH_KEYS` and links with this one. */
 const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
-/** Rough sizes of messages and their items, to limit the size of frames. */
-const ROUGH_BYTES = { message: 64, replication: 256, revocation: 100, user: 64, channel: 256 };
 
 type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
 
@@ -198,42 +190,13 @@ export class PeerNetwork {
   }
 
   /** Sends with the next flush. */
-  #send(to: NodeId, message: EncodedMessage, roughBytes: number): void {
-    this.#outboxOf(to).add(message, roughBytes);
+  send(to: NodeId, message: EncodedMessage): void {
+    this.#outboxOf(to).add(message);
     this.#parts.core.requestFlush();
   }
 
   sendRouting(to: NodeId, message: RoutingMessage): void {
-    this.#send(to, encodeRouting(message), roughSizeOf(message));
-  }
-
-  sendReplication(to: NodeId, message: ReplicationMessage): void {
-    this.#send(
-      to,
-      encodeReplication(message),
-      message.type === 'push' ? message.bytes.length : ROUGH_BYTES.replication,
-    );
-  }
-
-  sendPresence(to: NodeId, message: PresenceMessage): void {
-    const users = 'users' in message ? (message.users?.length ?? 0) : 0;
-    this.#send(to, encodePresence(message), ROUGH_BYTES.message + ROUGH_BYTES.user * users);
-  }
-
-  sendSurvey(to: NodeId, message: SurveyMessage): void {
-    const channels = message.type === 'survey-answer' ? message.channels.length : 0;
-    const noticeBytes = message.type === 'notify-transports' ? message.notice.length : 0;
-    this.#send(to, encodeSurvey(message), ROUGH_BYTES.message + ROUGH_BYTES.channel * channels + noticeBytes);
-  }
-
-  sendMembership(to: NodeId, url: string, message: MembershipMessage): void {
-    this.#sendToAnyNode(to, url, encodeMembership(message), ROUGH_BYTES.message);
-  }
-
-  /** A joining node gets the revocations before it is a member, over an open link, so no URL is needed. */
-  sendRevocations(to: NodeId, message: RevocationMessage): void {
-    const items = message.type === 'revocations' ? message.items.length : 0;
-    this.#sendToAnyNode(to, '', encodeRevocations(message), ROUGH_BYTES.message + ROUGH_BYTES.revocation * items);
+    this.send(to, encodeRouting(message));
   }
 
   forward(to: NodeId, forward: Forward): void {
@@ -248,9 +211,9 @@ export class PeerNetwork {
   }
 
   /** Sends to a member with the next flush; to any other node immediately, over its link or a new one to `url`. */
-  #sendToAnyNode(to: NodeId, url: string, message: EncodedMessage, roughBytes: number): void {
+  sendToAnyNode(to: NodeId, url: string, message: EncodedMessage): void {
     if (this.#urlOf(to) === undefined) this.#parts.ports.sendFrame(to, url, this.frameOf(message));
-    else this.#send(to, message, roughBytes);
+    else this.send(to, message);
   }
 
   /** `urgent` leaves out peers for which only answers to publishes wait. */
@@ -284,9 +247,4 @@ export class PeerNetwork {
   #sendTime(peer: NodeId, now: number): void {
     this.sendRouting(peer, this.#parts.clock.messageFor(peer, now));
   }
-}
-
-function roughSizeOf(message: RoutingMessage): number {
-  const entries = message.type === 'feed-entries' || message.type === 'read-answer' ? message.entries : [];
-  return entries.reduce((sum, entry) => sum + lengthOf(entry) + entry.others.length, ROUGH_BYTES.message);
 }

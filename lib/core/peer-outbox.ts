@@ -6,28 +6,26 @@ import { type Forward, ForwardsWriter } from '../wire/forwards.js';
 import { FRAME_BYTES_TARGET } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting } from '../wire/routing.js';
 
-/** What each message needs besides its content, roughly. */
-const HEADER_BYTES = 16;
-
 /** Once the collected forwards or answers exceed this, they become one message, and the next one begins another. */
 const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 
 export class PeerOutbox {
-  #messages: EncodedMessage[] = [];
-  #bytes = 0;
+  /** The messages of each frame. A frame is complete once it has `FRAME_BYTES_TARGET`. */
+  #frames: EncodedMessage[][] = [];
+  #lastFrameBytes = 0;
   #forwards: ForwardsWriter | null = null;
   #answers: AnswersWriter | null = null;
 
   /** Answers are not urgent, because no other message depends on them. */
   get isUrgent(): boolean {
-    return this.#messages.length > 0 || (this.#forwards?.length ?? 0) > 0;
+    return this.#frames.length > 0 || (this.#forwards?.length ?? 0) > 0;
   }
 
-  add(message: EncodedMessage, roughBytes: number): void {
+  add(message: EncodedMessage): void {
     // so that a read, for example, does not overtake a publish
     this.#endBatch('forwards', this.#forwards);
-    this.#push(message, roughBytes);
+    this.#push(message);
   }
 
   forward(forward: Forward): void {
@@ -47,38 +45,23 @@ export class PeerOutbox {
   take(): Iterable<EncodedMessage[]> {
     this.#endBatch('forwards', this.#forwards);
     this.#endBatch('answers', this.#answers);
-    const messages = this.#messages;
-    if (messages.length === 0) return [];
-    const frames = this.#bytes <= FRAME_BYTES_TARGET ? [messages] : splitByBytes(messages);
-    this.#messages = [];
-    this.#bytes = 0;
+    const frames = this.#frames;
+    this.#frames = [];
     return frames;
   }
 
   #endBatch(type: 'forwards' | 'answers', writer: ByteWriter | null): void {
     if (writer === null || writer.length === 0) return;
-    this.#push(encodeRouting({ type, bytes: writer.slice(0, writer.length) }), writer.length);
+    this.#push(encodeRouting({ type, bytes: writer.slice(0, writer.length) }));
     writer.clear();
   }
 
-  #push(message: EncodedMessage, roughBytes: number): void {
-    this.#messages.push(message);
-    this.#bytes += roughBytes + HEADER_BYTES;
+  #push(message: EncodedMessage): void {
+    const last = this.#lastFrameBytes < FRAME_BYTES_TARGET ? this.#frames.at(-1) : undefined;
+    if (last === undefined) this.#frames.push([message]);
+    else last.push(message);
+    this.#lastFrameBytes = (last === undefined ? 0 : this.#lastFrameBytes) + roughSize(message);
   }
-}
-
-function* splitByBytes(messages: readonly EncodedMessage[]): Generator<EncodedMessage[]> {
-  let part: EncodedMessage[] = [];
-  let bytes = 0;
-  for (const message of messages) {
-    part.push(message);
-    bytes += roughSize(message);
-    if (bytes < FRAME_BYTES_TARGET) continue;
-    yield part;
-    part = [];
-    bytes = 0;
-  }
-  if (part.length > 0) yield part;
 }
 
 function roughSize(value: unknown): number {

@@ -6,6 +6,7 @@ import { plainError } from '../wire/error-meanings.js';
 import { HalodError } from '../wire/errors.js';
 import type { NodeId } from '../wire/ids.js';
 import {
+  encodeSurvey,
   type Question,
   type ReadChannel,
   SURVEY_CHANNELS_MAX,
@@ -59,7 +60,7 @@ export class Surveys {
     const req = ++this.#lastReq;
     const waitingFor = new Set([self, ...peers]);
     this.#open.set(req, { waitingFor, channels: new Map(), deadlineAt: now + TIMEOUTS.readMs, answer });
-    for (const peer of peers) this.#parts.network.sendSurvey(peer, { ...question, req });
+    for (const peer of peers) this.#parts.network.send(peer, encodeSurvey({ ...question, req }));
     this.#parts.slices.start(this.#answer(question, (channels) => this.#onAnswer(self, req, channels)));
   }
 
@@ -67,7 +68,7 @@ export class Surveys {
     const { req } = m;
     if (m.type === 'survey-answer') return this.#onAnswer(from, req, m.channels);
     const reply = (channels: readonly ReadChannel[]) =>
-      this.#parts.network.sendSurvey(from, { type: 'survey-answer', req, channels });
+      this.#parts.network.send(from, encodeSurvey({ type: 'survey-answer', req, channels }));
     this.#parts.slices.start(this.#answer(m, reply));
   }
 

@@ -5,7 +5,8 @@ import { PresenceBacklog } from '../../lib/core/presence/presence-backlog.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { COST_PER_TURN, Slices, STRETCH_MAX } from '../../lib/core/slices.js';
 import type { NodeId } from '../../lib/wire/ids.js';
-import type { PresenceMessage } from '../../lib/wire/presence.js';
+import type { EncodedMessage } from '../../lib/wire/layouts.js';
+import { decodePresence, type PresenceMessage } from '../../lib/wire/presence.js';
 import { SeededRandom } from '../sim/world-random.js';
 
 test('the longer the oldest work has waited, the more of it a turn does, up to a limit', (t) => {
@@ -29,7 +30,12 @@ class BusyOwner {
     self: 'owner',
     ports: { random: new SeededRandom(1) },
     slices: this.#slices,
-    network: { sendPresence: (_: NodeId, m: PresenceMessage) => void (m.type === 'roster' && this.rosters.push(m)) },
+    network: {
+      send: (_: NodeId, encoded: EncodedMessage) => {
+        const m = decodePresence(encoded);
+        if (m.type === 'roster') this.rosters.push(m);
+      },
+    },
     placement: { slotOf: () => 0, ownerOf: () => 'owner' },
     channels: { serves: () => true },
     feeds: { readersOf: () => [] },

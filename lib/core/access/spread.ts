@@ -4,7 +4,7 @@
  * revocations that were lost.
  */
 import type { NodeId } from '../../wire/ids.js';
-import type { Revocation, RevocationMessage } from '../../wire/revocations.js';
+import { encodeRevocations, type Revocation, type RevocationMessage } from '../../wire/revocations.js';
 import type { Basics } from '../basics.js';
 import type { Directory } from '../directory.js';
 import type { PeerNetwork } from '../peer-network.js';
@@ -61,8 +61,7 @@ export class RevocationSpread {
     const deadlineAt = now + REVOKE_TIMES.answerMs;
     const pending = { waitingFor: new Set(peers), isAppliedHere: false, deadlineAt, nodes: 0, missing: 0, answer };
     this.#pending.set(req, pending);
-    for (const peer of peers)
-      this.#parts.network.sendRevocations(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
+    for (const peer of peers) this.#send(peer, { type: 'revocations', req, wantsYours: false, items: [entry] });
     this.#parts.enforcement.whenDone(() => {
       pending.isAppliedHere = true;
       pending.nodes++;
@@ -79,7 +78,7 @@ export class RevocationSpread {
   onLinkUp(peer: NodeId, mayHaveRestarted: boolean): void {
     if (this.#revocations.size === 0) return;
     if (mayHaveRestarted) this.#sendAll(peer, { wantsYours: true });
-    else this.#parts.network.sendRevocations(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
+    else this.#send(peer, { type: 'revocations-digest', digest: this.#revocations.digest });
   }
 
   onMessage(from: NodeId, m: RevocationMessage): void {
@@ -88,9 +87,7 @@ export class RevocationSpread {
         const added = this.#revocations.merge(m.items);
         if (added.length > 0) this.#apply(added);
         if (m.req > 0)
-          this.#parts.enforcement.whenDone(() =>
-            this.#parts.network.sendRevocations(from, { type: 'revocations-merged', req: m.req }),
-          );
+          this.#parts.enforcement.whenDone(() => this.#send(from, { type: 'revocations-merged', req: m.req }));
         if (m.wantsYours) this.#sendAll(from, { wantsYours: false });
         return;
       }
@@ -123,13 +120,17 @@ export class RevocationSpread {
     if (now < this.#nextDigestAt || this.#revocations.size === 0) return;
     this.#nextDigestAt = now + REVOKE_TIMES.digestMs;
     const { digest } = this.#revocations;
-    for (const peer of this.#parts.network.linked)
-      this.#parts.network.sendRevocations(peer, { type: 'revocations-digest', digest });
+    for (const peer of this.#parts.network.linked) this.#send(peer, { type: 'revocations-digest', digest });
+  }
+
+  /** A joining node gets the revocations before it is a member, over an open link, so no URL is needed. */
+  #send(to: NodeId, message: RevocationMessage): void {
+    this.#parts.network.sendToAnyNode(to, '', encodeRevocations(message));
   }
 
   /** Waits for no confirmation, so `req` is 0. */
   #sendAll(to: NodeId, { wantsYours }: { wantsYours: boolean }): void {
-    this.#parts.network.sendRevocations(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
+    this.#send(to, { type: 'revocations', req: 0, wantsYours, items: this.#revocations.all });
   }
 
   #onMerged(from: NodeId, req: number): void {

@@ -4,7 +4,7 @@
  */
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
-import type { PresenceMessage, TrackedChannel } from '../../wire/presence.js';
+import { encodePresence, type PresenceMessage, type TrackedChannel } from '../../wire/presence.js';
 import type { ResultCallback } from '../api.js';
 import { ruleOf } from '../channel/options.js';
 import { Deque } from '../memory/deque.js';
@@ -58,7 +58,7 @@ export class ChannelPresence {
     const { self, network, ports, slices } = coreParts;
     const send = (to: NodeId, message: PresenceMessage): void => {
       if (to === self) this.#toSelf.push(message);
-      else network.sendPresence(to, message);
+      else network.send(to, encodePresence(message));
     };
     this.#backlog = new PresenceBacklog(slices, () => this.#handleToSelf(slices.now));
     this.#parts = { ...coreParts, backlog: this.#backlog, send };

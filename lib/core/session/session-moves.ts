@@ -253,7 +253,6 @@ export class SessionMoves {
     const moves = this.#fraction + (this.#adjustPace() * 0.9 * MOVE_TIMES.roundMs) / 1_000;
     this.#fraction = moves % 1;
     // new sessions that already wait come first
-    // new sessions that wait for admission use the same budget
     const budget = Math.max(0, Math.floor(moves) - this.#parts.sessions.admissionQueueLength);
     for (const [from, { waiting }] of this.#requests) {
       const count = Math.min(waiting, Math.max(1, Math.floor((budget * waiting) / total)));
