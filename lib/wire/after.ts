@@ -23,7 +23,7 @@ export function parseAfter(after: string): StartWord | Position {
   return isStartWord(after) ? after : parsePosition(after);
 }
 
-/** The 50 of `last-50`; 0 if `after` is something else. */
+/** The number in `last-50`; 0 if `after` has another form. */
 export function countOfLast(after: string): number {
   return Number(LAST.exec(after)?.[1] ?? 0);
 }

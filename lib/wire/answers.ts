@@ -3,18 +3,21 @@
  *
  *   (req−previous(zigzag)  copies×4 + isDelegated×2  position)*
  *
- * `req` is the number that the publish came with. A refusal has 0 in place of the second number, and then the error's code and
- * message.
+ * `req` is the request number of the forwarded publish. A refusal has 0 in place of the second number, followed by the
+ * error's code and message.
  */
 import { ByteReader, ByteWriter, isPosition, malformed } from './bytes.js';
 import type { AppendResult } from './entry.js';
 import { ERRORS, type ErrorCode } from './errors.js';
 import { LIMITS } from './limits.js';
 
-/** The message of a refusal. */
+/** The maximum size of a refusal's message. */
 const REFUSAL_BYTES_MAX = 4_096;
 
-/** Nodes of 1.0.0-rc.1 close the link at a code that they do not know. No owner has another use for this one. */
+/**
+ * Sent in place of `deleted`, because nodes of 1.0.0-rc.1 close the link on an unknown code. Owners never use `bad-id`
+ * otherwise.
+ */
 const DELETED_BETWEEN_NODES = 'bad-id';
 
 export class AnswersWriter extends ByteWriter {

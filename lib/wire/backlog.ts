@@ -6,7 +6,7 @@ import type { After, GapReason, WireMessage } from './client.js';
 import { withEdit } from './edits.js';
 import { HalodError } from './errors.js';
 
-/** A subscription pauses once the messages that wait for an iterator take this much memory, and continues at a quarter of it. */
+/** A subscription pauses once an iterator's unread messages take this much memory, and resumes at a quarter of it. */
 export const BACKLOG_BYTES_MAX = 16 * 1_024 * 1_024;
 /** Roughly the memory of a message without its data. */
 const MESSAGE_BYTES = 512;
@@ -84,7 +84,7 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
     if (this.hasRoom) this.#parent.onRoom();
   }
 
-  /** The application cannot apply an edit to a message that it has not read yet. */
+  /** Applies an edit to its message if that is still unread, because the application cannot do so itself. */
   applyEdit(edit: WireMessage<T>): void {
     for (const item of this.#items) if (item.message) Object.assign(item, { message: withEdit(item.message, edit) });
   }
@@ -105,7 +105,7 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
       const { message, gap, before } = this.shift()!;
       if (gap === undefined) return { done: false, value: message };
       if (this.#parent.emitGap(gap)) continue;
-      // `start` asks for the oldest message that is kept, so the loop still gets all that it has asked for
+      // `start` only asks for the oldest message that is kept, so this gap is not an error
       if (before === 'start') warnUnheard(gapError(gap));
       else {
         // `for await` does not call `return` after an error

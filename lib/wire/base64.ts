@@ -8,7 +8,10 @@ export function encodeBase64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/** For what clients send. `atob` alone would accept white space, and values that are no text. @throws HalodError `bad-request` */
+/**
+ * Strict decoding of what clients send: `atob` alone would accept white space and non-strings. @throws HalodError
+ * `bad-request`
+ */
 export function decodeStrictBase64(value: unknown): Uint8Array {
   if (typeof value === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return decodeBase64(value);
   throw new HalodError('bad-request', 'data is not base64');

@@ -34,7 +34,7 @@ export class ByteWriter {
     return copy;
   }
 
-  /** Call it before the methods below, which do not check that there is room. */
+  /** Must be called before the methods below, which do not check that there is room. */
   protected reserve(bytes: number): void {
     if (this.at + bytes <= this.buffer.length) return;
     const larger = Buffer.allocUnsafeSlow(Math.max(this.buffer.length * 2, this.at + bytes));

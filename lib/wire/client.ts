@@ -17,7 +17,7 @@ export type Data = string | Uint8Array;
 /** Where a subscription starts: `now`, `start`, `last-50` or a position, see after.ts. */
 export type After = 'now' | 'start' | (string & {});
 
-/** One message to publish. `publisher` and `seq` give it a place in that publisher session's sequence in this channel. */
+/** One message to publish. `publisher` and `seq` number it within a publisher session and channel. */
 export interface PublishItem extends Omit<TaggedFields, 'repeats' | 'hidden'> {
   readonly channel: string;
   /** JSON text or bytes, which the codecs take from the `data` field of a frame. */
@@ -123,7 +123,7 @@ export type ServerMessage =
       pingMs: number;
       next: readonly string[];
       spreadMs: number;
-      /** The node knows keys and edits. An older one would store them as ordinary messages. */
+      /** The node supports keys and edits. An older node would store them as ordinary messages. */
       keys?: true;
     }
   /** The connection is closed with 4301 after this. */
@@ -139,7 +139,7 @@ export type ServerMessage =
     }
   | { type: 'unsubscribed'; channel: string }
   | ({ type: 'message' } & WireMessage)
-  /** Takes the place of missing messages; `position` is after them. Then the `seq` of each publisher may jump. */
+  /** Sent instead of missing messages; `position` is after them. After a gap, the `seq` of each publisher may jump. */
   | { type: 'gap'; channel: string; reason: GapReason; position: string }
   /** The reader has everything up to this position, although no message came. */
   | { type: 'position'; channel: string; position: string }

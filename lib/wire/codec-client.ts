@@ -29,7 +29,7 @@ export interface MessageHandler {
 export interface PublishCall {
   readonly single: boolean;
   readonly items: readonly PublishItem[];
-  /** What the items have beyond the body, because one message goes to many channels. */
+  /** The bytes by which the items exceed the body, because one message is sent to many channels. */
   readonly repeatedBytes?: number;
 }
 
@@ -38,10 +38,10 @@ export function readJsonFrame(frame: Buffer | string, handler: MessageHandler): 
   readFrame(parseMessages(frame), jsonDataOf, handler);
 }
 
-/** Returns the data of a message to publish. JSON and MessagePack each have their own. */
+/** Extracts the data of a message to publish. JSON and MessagePack each have their own implementation. */
 type DataOf = (item: Fields) => Data;
 
-/** Both look for misspelled names, and may throw a HalodError. */
+/** `CheckNames` and `CheckFields` look for misspelled names, and may throw a HalodError. */
 type CheckNames = (kind: string, names: readonly string[], known: readonly string[]) => void;
 type CheckFields = (names: readonly string[]) => void;
 
@@ -52,7 +52,9 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
   for (const element of value) readMessage(element, dataOf, handler);
 }
 
-/** @throws HalodError if the message is not valid for any channel */
+/**
+ * Expands a message with `channels` into one item per channel. @throws HalodError if the message itself is not valid
+ */
 function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
   if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
@@ -71,11 +73,12 @@ export function readPublishBody(text: string, checkNames: CheckNames = checkForT
   if (!isObject(value)) throw new HalodError('bad-request', 'the body must be a JSON object');
   if (value['channels'] !== undefined && value['channels'] !== null) return toEachChannel(value, checkFields);
   if (value['messages'] === undefined) {
-    // a body without a channel may be a list whose name is misspelt
+    // in a body without `channel`, an unknown field may be a misspelling of `messages`
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
     return { single: true, items: [tryItem(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
   }
-  // if one of these were ignored, the messages would be stored in another way than their sender wanted
+  // refuse these at the top level, because ignoring them would store the messages differently than their sender
+  // intended
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
@@ -164,7 +167,10 @@ function unknownType(type: unknown): string {
   return `unknown message type ${JSON.stringify(type.slice(0, 40))}`;
 }
 
-/** Over HTTP a misspelling of these is an error. On WebSockets it is ignored, because a newer client may talk to an older node. */
+/**
+ * Over HTTP, a misspelling of these fields is an error. Over WebSocket it is ignored, because the client may be newer
+ * than the node.
+ */
 const ITEM_FIELDS = [
   'channel',
   'data',
@@ -231,7 +237,7 @@ export function entryJson(entry: Entry): string {
   return `{${entryFields(entry)}`;
 }
 
-/** The same without the opening brace, to put other fields in front. */
+/** Like `entryJson`, but without the opening brace, so that other fields can be put in front. */
 export function entryFields(entry: Entry): string {
   const { data } = entry;
   const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
@@ -248,7 +254,9 @@ function hasUser({ user }: Entry): boolean {
   return user !== '' && user !== ANONYMOUS;
 }
 
-/** Takes a third of the time of JSON.stringify if a short text needs no escapes. */
+/**
+ * Escapes a text for JSON. For a short text that needs no escapes, this takes a third of the time of JSON.stringify.
+ */
 function escaped(text: string): string {
   return UNESCAPED.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }

@@ -1,7 +1,10 @@
 /** What an edit does to a message. The React hooks use it too, so it imports no code. */
 import type { WireMessage } from './client.js';
 
-/** The message as the history would list it after the event `edited`; the same object if the edit is of another, or outdated. */
+/**
+ * Returns the message with the edit applied, as the history would list it; the same object if the edit is outdated or
+ * of another message.
+ */
 export function withEdit<T>(
   message: WireMessage<T>,
   { id, user, data, time, version }: WireMessage<T>,

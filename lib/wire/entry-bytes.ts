@@ -1,6 +1,7 @@
 /**
- * One message as bytes: the same when it is forwarded, copied, streamed to the nodes of its readers, kept in memory and on disk.
- * The node that receives a publish writes the body, and leaves the place empty. The owner of the channel fills that in.
+ * One message as bytes. The format is the same when it is forwarded, replicated, sent to the nodes of its readers, and
+ * kept in memory or on disk. The node that receives a publish writes the body. It leaves the header, called the place
+ * (where the entry is in its log), empty for the channel's owner to fill in.
  *
  *   place   head u32   stamp u56   s u32   back varint   slot u16   log 8
  *   body    channel   [user]   [publisher  seq varint]   [id]   [kind u8   (tag u8  value)*]   data
@@ -34,10 +35,10 @@ import { MESSAGE_KINDS } from './message-kind.js';
 import { TAGGED_FIELDS, type TaggedFields, taggedFieldsOf } from './tagged-fields.js';
 
 export const BACK_AT = 15;
-/** The length of a place whose `back` takes one byte, like the empty one. It may take four more. */
+/** The length of a place whose `back` takes one byte, as in an empty place. `back` may take up to four more. */
 export const PLACE_BYTES = 4 + 7 + 4 + 1 + 2 + 8;
 const BACK_EXTRA_BYTES = 4;
-/** At most: the lengths of four names, `seq`, and the kind. */
+/** The maximum size of the other fields: the lengths of four names, `seq`, and the kind. */
 const OTHER_BYTES = 4 + 8 + 1;
 const TAGGED_BYTES_MAX = TAGGED_FIELDS.length * (2 + 255);
 export const TAG_FOLLOWS = 0x80;
@@ -60,7 +61,10 @@ export interface EntryPlace {
 
 export const NO_PLACE: EntryPlace = { slot: 0, log: '--------' as LogId, s: 0, previous: 0, stamp: 0, isFirst: false };
 
-/** New entries are written one after the other into buffers of this size, unless they may take more than a quarter of it. */
+/**
+ * New entries are written consecutively into shared buffers of this size, unless they may need more than a quarter of
+ * one.
+ */
 const POOL_BYTES = 32 * 1024;
 let pool = Buffer.alloc(0);
 let poolAt = 0;
@@ -83,14 +87,14 @@ export function bytesOf(message: NewMessage, place = NO_PLACE): Buffer {
   return buffer.subarray(0, writeEntry(buffer, 0, message, tagged, place));
 }
 
-/** The most bytes that all but the data can take. */
+/** An upper bound for the size of everything but the data. */
 function fieldsBytesMax({ channel, user, publisher, explicitId }: NewMessage, tagged: TaggedFields | null): number {
   // a character takes up to three bytes
   const names = (channel.length + user.length + publisher.length + explicitId.length) * 3;
   return PLACE_BYTES + BACK_EXTRA_BYTES + OTHER_BYTES + names + (tagged === null ? 0 : TAGGED_BYTES_MAX);
 }
 
-/** The most bytes that `placeEntry` can need. */
+/** An upper bound for the bytes that `placeEntry` writes. */
 export function roomFor(unplaced: EntryBytes): number {
   return lengthOf(unplaced) + BACK_EXTRA_BYTES;
 }
@@ -105,7 +109,7 @@ export function placeEntry(buffer: Buffer, start: number, unplaced: EntryBytes, 
   return end;
 }
 
-/** An ephemeral message gets only a time for its place. */
+/** Sets the time of an ephemeral message, whose place otherwise stays empty. */
 export function withTime(entry: Entry, time: number): Entry {
   writeStamp(entry.buffer, entry.start + STAMP_AT, time * STAMPS_PER_MS);
   return { ...entry, time };
@@ -181,7 +185,7 @@ function writeEntry(
   return at;
 }
 
-/** `start` is after the kind. */
+/** `start` is the offset just after the kind. */
 function writeTagged(buffer: Buffer, start: number, tagged: TaggedFields): number {
   let at = start;
   let previousAt = start - 1;
@@ -195,7 +199,7 @@ function writeTagged(buffer: Buffer, start: number, tagged: TaggedFields): numbe
   return at;
 }
 
-/** All entries are created here, so that V8 gives them one class. */
+/** All entries are created here, so that they share one hidden class in V8. */
 export function createEntry(
   message: Omit<NewMessage, 'channel'>,
   tagged: TaggedFields | null,

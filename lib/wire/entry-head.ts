@@ -26,7 +26,10 @@ export const S_AT = 11;
 /** The length of a stamp in a version. */
 const STAMP_CHARS = 11;
 
-/** Where an entry is. A `Buffer` of its own would be the largest object that each message leaves to the garbage collector. */
+/**
+ * Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage
+ * collector.
+ */
 export interface EntryBytes {
   readonly buffer: Buffer;
   readonly start: number;
@@ -77,8 +80,9 @@ export function stampOfVersion(version: string): number {
 }
 
 /**
- * A version that is greater than this one, but smaller than that of any later entry. So what an owner has decided about one value
- * cannot overwrite a newer value that it did not know. Of two such decisions the later one wins, by `time` in ms since 1970.
+ * A version that is greater than `version`, but smaller than that of any later entry. So an owner's own change to a
+ * value (removing, hiding or showing it) cannot overwrite a newer value that it did not know. Of two such changes the
+ * later one wins, by `time` in ms since 1970.
  */
 export function versionAfter(version: string, time: number): string {
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
@@ -87,9 +91,12 @@ export function versionAfter(version: string, time: number): string {
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }
 
-/** The entry as the part `kept`. With `erasedLength`, the copy is erased and has only that length. */
+/**
+ * Copies the entry as a `kept` part (push.ts). With `erasedLength`, the copy is marked as erased and cut to that
+ * length.
+ */
 export function keptCopyOf(entry: EntryBytes, erasedLength?: number): Buffer {
-  // memory of its own, because a small part of a shared buffer would hold all of that buffer
+  // an unpooled buffer, because a small slice of a shared buffer would keep all of it alive
   const copy = Buffer.allocUnsafeSlow(erasedLength ?? lengthOf(entry));
   viewOf(entry).copy(copy);
   const flags = readUint32(copy, 0) & 4095 & ~PART_MASK & ~LOCAL_FLAGS;

@@ -31,7 +31,10 @@ import { isEnd, MESSAGE_KINDS, type MessageKind } from './message-kind.js';
 import { isLongerThan } from './names.js';
 import { TAGGED_FIELDS, type TaggedFields } from './tagged-fields.js';
 
-/** Flags that only a stored entry may have. With the bit of `PART.run`, it would not be an entry at all. */
+/**
+ * Flags that a forwarded entry must not have. That includes the bit of `PART.run`, with which it would not be an entry
+ * at all.
+ */
 const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
 
 const EMPTY = Buffer.alloc(0) as BufferWithSlices;
@@ -55,10 +58,10 @@ export class EntryReader implements EntryBytes {
   #idAt = 0;
   #kindAt = 0;
   #dataAt = 0;
-  /** Entries in a row mostly have the same publisher, and then share one string. */
+  /** Consecutive entries usually have the same publisher, and then share this string. */
   #lastPublisher = '';
 
-  /** For bytes that this node wrote: checks nothing. */
+  /** Reads without any checks, so use it only for bytes that this node wrote. */
   read(buffer: Buffer, start: number): this {
     this.#buffer = buffer as BufferWithSlices;
     this.#start = start;
@@ -98,7 +101,8 @@ export class EntryReader implements EntryBytes {
   }
 
   /**
-   * For a stored entry from a peer or from disk. Flags of the sender's memory may still be set: see `clearLocalFlags`.
+   * Reads and checks a stored entry from a peer or from disk. The sender's local flags may still be set: see
+   * `clearLocalFlags`.
    * @throws Error if the bytes are malformed
    */
   readChecked(buffer: Buffer, start: number, end: number): this {
@@ -108,7 +112,7 @@ export class EntryReader implements EntryBytes {
     return this;
   }
 
-  /** The same, but the place may be anything. */
+  /** Like `readChecked`, but does not check the place. */
   readCheckedBody(buffer: Buffer, start: number, end: number): this {
     if (start + PLACE_BYTES > end) malformed('end');
     this.read(buffer, start);
@@ -140,13 +144,16 @@ export class EntryReader implements EntryBytes {
     return this.tagged?.version ?? versionOf(this.stamp, this.log);
   }
 
-  /** The stamp of the entry, or of the earlier value that it hides, shows again or removes. */
+  /** The entry's own stamp or, if it hides, shows again or removes an earlier value, that value's stamp. */
   get valueStamp(): number {
     const version = this.tagged?.version;
     return version === undefined ? this.stamp : stampOfVersion(version);
   }
 
-  /** The id whose deletion deletes the entry. An edit goes only with its message, because readers could not go back to earlier data. */
+  /**
+   * The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot
+   * undo an edit.
+   */
   get deletedAs(): string {
     const { tagged } = this;
     return tagged?.replaces ?? tagged?.repeats ?? messageIdOf(this);
@@ -206,7 +213,7 @@ export class EntryReader implements EntryBytes {
     return this.#dataAt > this.#kindAt + 1;
   }
 
-  /** Null if it has none. Tags of later releases are skipped. */
+  /** The tagged fields; null if there are none. Tags of later releases are skipped. */
   get tagged(): TaggedFields | null {
     if (!this.hasTags) return null;
     const buffer = this.#buffer;
@@ -218,53 +225,56 @@ export class EntryReader implements EntryBytes {
     return fields;
   }
 
-  /** The last message of its channel. */
+  /** Whether it is the last message of its channel. */
   get isEnd(): boolean {
     return isEnd(this.#storedKind);
   }
 
-  /** It ends its channel, and the app gets no message for it: see `hasContent`. */
+  /** Whether it ends its channel without being delivered to the app as a message: see `hasContent`. */
   get isEndWithoutContent(): boolean {
     const { kind } = this;
     return kind === 'failure' || (kind === 'end' && this.data === 'null');
   }
 
-  /** This message deletes earlier ones. */
+  /** Whether it deletes earlier messages. */
   get isDeletion(): boolean {
     return (this.#flags & HAS_KIND) !== 0 && this.kind === 'deletion';
   }
 
-  /** It replaces the data of an earlier message. */
+  /** Whether it replaces the data of an earlier message. */
   get isEdit(): boolean {
     return this.tagged?.replaces !== undefined;
   }
 
-  /** The owner has published an earlier value again, to hide it or to show it. */
+  /** Whether the owner has republished an earlier value with it, to hide that value or to show it again. */
   get isRepeat(): boolean {
     return this.tagged?.repeats !== undefined;
   }
 
-  /** History lists it, unless it is a duplicate. */
+  /** Whether history lists it as a message, provided that it is not a duplicate. */
   get isMessage(): boolean {
     return !this.isErased && ((this.#flags & HAS_KIND) === 0 || !(this.isDeletion || this.isEdit || this.isRepeat));
   }
 
-  /** Readers do not get it: it was deleted, and they need neither its `seq`, to detect holes, nor its key, to remove that. */
+  /**
+   * Whether readers can skip it: it was deleted, and has neither a `seq` (needed to detect holes) nor a key (needed to
+   * remove it).
+   */
   get isVoid(): boolean {
     return this.isErased && this.seq === 0 && this.tagged?.key === undefined;
   }
 
-  /** Its data is `null`, or was erased. */
+  /** Whether its data is `null` or was erased. */
   get isNull(): boolean {
     return this.isErased || (this.#start + this.length - this.#dataAt === 4 && this.data === 'null');
   }
 
-  /** It was deleted, and its data is gone. */
+  /** Whether it was deleted, so that its data is gone. */
   get isErased(): boolean {
     return (this.#flags & IS_ERASED) === IS_ERASED;
   }
 
-  /** Overwrites the data, but keeps the length, by which copies of an entry are compared. */
+  /** Overwrites the data with zeros. The length stays the same, because copies of an entry are compared by length. */
   erase(): void {
     this.#buffer.fill(0, this.#dataAt, this.#start + this.length);
     this.#buffer[this.#start]! |= IS_ERASED;
@@ -275,12 +285,12 @@ export class EntryReader implements EntryBytes {
     return (this.#flags & IS_FIRST) !== 0;
   }
 
-  /** Hidden: another log has or had the same message. */
+  /** Whether it is hidden because another log has or had the same message. */
   get isDuplicate(): boolean {
     return (this.#flags & IS_DUPLICATE) !== 0;
   }
 
-  // Callers nearly always know the names, and comparing them costs less than creating strings.
+  // Callers nearly always know which names to expect, and comparing bytes costs less than creating strings.
 
   isOfLog(log: LogId): boolean {
     const from = this.#logAt;
@@ -337,13 +347,14 @@ export class EntryReader implements EntryBytes {
 
 const reader = new EntryReader();
 
-/** For an entry from `newEntry` or `readForwarded` of which only the bytes were kept. */
+/** Recreates an entry from `newEntry` or `readForwarded`, of which only the bytes were kept. */
 export function readAgain({ buffer, start }: EntryBytes, channel: string): Entry {
   return createEntry(reader.read(buffer, start), reader.tagged, channel, buffer, start, NO_PLACE.log, 0, 0, '');
 }
 
 /**
- * Reads a publish that a peer has forwarded. Null if its data is not valid, which older nodes have let through.
+ * Reads a publish that a peer has forwarded. Returns null if its data is not valid, because older nodes let such data
+ * through.
  * @throws Error if the bytes are malformed
  */
 export function readForwarded({ buffer, start }: EntryBytes): Entry | null {

@@ -29,9 +29,9 @@ export interface NewMessage extends TaggedFields {
 }
 
 /**
- * A message with its bytes and its place, which is (logId, s). Before its owner has stored it, `s` and `time` are 0. An ephemeral
- * message is in no log, so its `logId`, `s` and `others` are those of the position that its readers have. Its `buffer` is
- * a whole frame or a part of the node's history, so keep only a `copyOf` it for long.
+ * A message with its bytes and its place, which is (logId, s). Before its owner has stored it, `s` and `time` are 0. An
+ * ephemeral message is in no log, so its `logId`, `s` and `others` are those of its readers' position. `buffer` is a
+ * whole frame or a part of the node's history, so use `copyOf` to keep an entry for long.
  */
 export interface Entry extends NewMessage, EntryBytes {
   readonly id: string;
@@ -44,7 +44,10 @@ export interface Entry extends NewMessage, EntryBytes {
   readonly others: string;
 }
 
-/** Shares no memory with the frame or the history that the entry came from. `buffer`: in place of a copy of its bytes. */
+/**
+ * A copy that shares no memory with the frame or history that the entry came from. `buffer` replaces the copy of its
+ * bytes.
+ */
 export function copyOf(entry: Entry, buffer: Buffer = Buffer.from(viewOf(entry))): Entry {
   const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);
   return { ...entry, buffer, start: 0, data };
@@ -68,14 +71,17 @@ export function shownFieldsOf(entry: Entry): TaggedFields | null {
 }
 
 /**
- * What readers get in place of an entry whose data no node accepts from a publisher, which an older or faulty node has stored. It
- * looks like a deleted message, so that positions and numbers have no hole. An end still ends its channel.
+ * What readers get in place of an entry with invalid data, which an older or faulty node may have stored. It looks like
+ * a deleted message, so that positions and sequence numbers have no hole. An end still ends its channel.
  */
 export function withoutData(entry: Entry): Entry {
   return { ...entry, data: 'null', kind: isEnd(entry.kind) ? entry.kind : 'erased' };
 }
 
-/** What a deletion deletes: the id of a message, or null for all; undefined for another kind, or what a faulty node wrote. */
+/**
+ * The id that a deletion deletes, or null for all messages; undefined if the message is not a deletion, or is
+ * malformed.
+ */
 export function idToDelete({ kind, data }: Pick<NewMessage, 'kind' | 'data'>): string | null | undefined {
   try {
     const id: unknown = kind === 'deletion' ? JSON.parse(data as string) : undefined;

@@ -13,7 +13,7 @@ export function uint(value: unknown): number {
   return value;
 }
 
-/** The sender has checked the length in bytes. Here the length in UTF-16 is enough, which is never larger. */
+/** The sender has checked the length in bytes, so checking the UTF-16 length, which is never larger, is enough here. */
 export function text(value: unknown, bytesMax: number): string {
   if (typeof value !== 'string' || value.length > bytesMax) fail('not a text within its limit');
   return value;

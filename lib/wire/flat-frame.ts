@@ -14,11 +14,11 @@ const UINT_8 = 0xcc;
 const UINT_8_MIN = 0x80;
 const SHORT_LIST_MAX = 15;
 
-/** What precedes the messages of a frame, except for the first byte. It rarely changes. */
+/** The fields that precede a frame's messages. They rarely change. */
 export interface FrameHead {
   readonly viewDigest: string;
   readonly iteration: string;
-  /** Both as MessagePack. */
+  /** `viewDigest` and `iteration` as MessagePack. */
   readonly bytes: Uint8Array;
 }
 
@@ -70,7 +70,7 @@ function writeNumber(frame: Buffer, start: number, format8: number, value: numbe
   return start + 1 + width;
 }
 
-/** Also null if the frame has another head. */
+/** Returns null if the frame is not flat, or has a different head. */
 export function readFlatFrame(head: FrameHead, bytes: Uint8Array): unknown[] | null {
   const frame = bufferOver(bytes);
   const count = listLengthAt(frame, 0);

@@ -1,5 +1,6 @@
 /**
- * Publishes on their way to the owners of their channels. Those of one turn for one peer are packed together, as bytes (bytes.ts):
+ * Publishes on their way to the owners of their channels. Those for one peer in one turn are packed together
+ * (bytes.ts):
  *
  *   (req−previous(zigzag)  hops  ageMs  toNode  entry)*
  */
@@ -8,7 +9,7 @@ import { type EntryBytes, lengthOf } from './entry-head.js';
 import type { NodeId } from './ids.js';
 import { LIMITS } from './limits.js';
 
-/** At most, besides the entry: three numbers and the name of a node. */
+/** The maximum size of the fields before the entry: three numbers and the id of a node. */
 const FIELDS_BYTES_MAX = 3 * 8 + 2 + LIMITS.publisherBytesMax;
 
 export interface Forward {
@@ -18,9 +19,9 @@ export interface Forward {
   readonly hops: number;
   /** The time since the first attempt to publish it. */
   readonly ageMs: number;
-  /** For an ephemeral message that only the readers on this node get, whichever node owns the channel. */
+  /** Set for an ephemeral message that goes only to the readers on that node, whichever node owns the channel. */
   readonly toNode: NodeId | null;
-  /** Its place is empty. */
+  /** The entry, whose place (entry-bytes.ts) is still empty. */
   readonly entry: EntryBytes;
 }
 
@@ -47,7 +48,10 @@ export class ForwardsWriter extends ByteWriter {
 export class ForwardsReader extends ByteReader {
   #req = 0;
 
-  /** Null after the last. The content of the entry is not checked yet: see `readForwarded`. @throws Error if the bytes are malformed */
+  /**
+   * Returns null at the end. The entry's content is checked later, by `readForwarded`. @throws Error if the bytes are
+   * malformed
+   */
   next(): Forward | null {
     if (this.atEnd) return null;
     this.#req += this.zigzag();

@@ -25,7 +25,9 @@ const MAGIC = new TextEncoder().encode('halod peer 2\n');
 const ANY_MAGIC = /^halod peer (\d{1,4})\n/;
 const RELEASE = /^\d+\.\d+\.\d+[\w.+-]*$/;
 const RELEASE_CHARS_MAX = 32;
-/** Begins the text of each refusal of another release, which is how both sides recognise one. */
+/**
+ * The text of each refusal because of an incompatible release begins with this, which is how both sides recognise one.
+ */
 const OTHER_RELEASE = 'the other node runs ';
 const NONCE_BYTES = 32;
 const KEY_BYTES = 32;
@@ -96,7 +98,7 @@ export interface ClusterSettings {
   /** See `WIRE_VERSIONS`. They may differ, but there must be a version that both nodes support. */
   readonly wire: number;
   readonly oldestWire: number;
-  /** The version of the package, only for messages. Releases up to 1.0.0-rc.1 do not send it. */
+  /** The version of the package, used only in error messages. Releases up to 1.0.0-rc.1 do not send it. */
   readonly release?: string;
   readonly cluster: string;
   readonly slots: number;
@@ -129,10 +131,12 @@ export function encodeHello(hello: Hello): Uint8Array {
   return bytes;
 }
 
-/** The magic of release 0.1.0, and a nonce by which later releases know that the sender only asks. */
+/**
+ * The magic of release 0.1.0, and a fixed nonce that tells later releases that the sender is only probing for 0.1.0.
+ */
 const PROBE = new TextEncoder().encode(`halod peer 1\n${'is this 0.1.0?'.padEnd(32)}`);
 
-/** A hello as in release 0.1.0, whose listener says nothing before it has got one. */
+/** A hello in the format of release 0.1.0, whose listener stays silent until it has received one. */
 export function encodeFirstHello(ephemeralKey: Uint8Array): Uint8Array {
   return joinBytes(PROBE, ephemeralKey);
 }

@@ -1,4 +1,4 @@
-/** The fields of a publish that set a key or edit a message, and the check of them that all transports share. */
+/** The fields of a publish that set a key or edit a message, and their validation, which all transports share. */
 import { HalodError } from './errors.js';
 import type { MessageKind } from './message-kind.js';
 import { checkId, checkKey } from './names.js';
@@ -9,7 +9,10 @@ export interface KeyFields {
   readonly key?: string;
   /** The key is removed when its sender no longer reads the channel. */
   readonly while?: 'connected';
-  /** Fails with `exists` if the key has a value. A split network has two owners, and each may accept one, so this is not a lock. */
+  /**
+   * Fails with `exists` if the key has a value. In a partition there are two owners, and each may accept one, so this
+   * is not a lock.
+   */
   readonly ifAbsent?: boolean;
   /** The id of a message of the same sender, which this one edits. */
   readonly replaces?: string;

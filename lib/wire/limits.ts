@@ -32,7 +32,10 @@ export const LIMITS = {
   queriesPerSession: 32,
   /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
   jsonValuesMax: 65_536,
-  /** Above `jsonDepthMax`, so that data which is too deep costs its message and not the whole frame. */
+  /**
+   * Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole
+   * frame.
+   */
   msgpackDepthMax: 64,
   msgpackElementsMax: 4_096,
 
@@ -45,21 +48,21 @@ export const LIMITS = {
   secretsMax: 4,
 
   // what apps decide (`authenticate`, `authorize`, `--auth-url`)
-  /** Channels of one WebSocket, or of one request to publish, about which the app is asked at the same time. */
+  /** Channels of one WebSocket, or of one publish request, that the app is asked to authorize concurrently. */
   appCallsPerClient: 32,
   /** Unanswered requests to `--auth-url`. */
   authCallsMax: 1_000,
-  /** Those of them that ask who a client is, for clients from one IP address. */
+  /** Unanswered requests to `--auth-url` that authenticate clients from one IP address. */
   authCallsPerAddress: 50,
-  /** Questions about channels that wait until the app has answered earlier ones. */
+  /** Authorization requests that are queued until the app has answered earlier ones. */
   authCallsWaitingMax: 10_000,
   /** Channels per connection that a node remembers as allowed by the app: this many for reading, and as many for publishing. */
   decisionsPerClient: 1_024,
 
   // revocations
   /**
-   * In the whole cluster. A disconnect or refresh of a user counts for five minutes, and a kick or a revoked token until older
-   * tokens have expired.
+   * Revocations in the whole cluster. A disconnect or refresh of a user counts for five minutes, and a kick or a
+   * revoked token until older tokens have expired.
    */
   revocationsMax: 10_000,
   /** The user, or the id of the token, in a revocation. */
@@ -103,7 +106,7 @@ export const LIMITS = {
   clientQueueBytesMax: 4 * MiB,
   /** If more bytes are queued for a client, it gets no messages that were published with `keep: false`. */
   ephemeralQueueBytesMax: 64 * KiB,
-  /** Of those with a key, the newest of each key waits for the client, up to this much in all. */
+  /** For such messages with a key, the newest one per key is kept for the client, up to this many bytes in total. */
   newestValuesBytesMax: 1 * MiB,
   /** Time for a client to send its token, and for the handshake of two nodes. */
   handshakeMs: 5_000,
@@ -118,7 +121,7 @@ export const LIMITS = {
   handshakeBytesMax: 4 * KiB,
   /** Links on which the other side has not yet proved that it knows the secrets. If there are more, an old one is closed. */
   unprovenLinksMax: 256,
-  /** Those of them from one IP address. */
+  /** Unproven links from one IP address. */
   unprovenLinksPerAddressMax: 64,
   /** Links on which the other side has proved that it knows the secrets, but which are not in use yet. */
   halfOpenLinksMax: 64,
@@ -142,7 +145,7 @@ export const LIMITS = {
 
   // delivery
   publishesInFlightMax: 65_536,
-  /** Entries that a reader who catches up gets in one go. The rest follows. */
+  /** Entries that a reader gets in one batch while it catches up. */
   catchUpEntriesMax: 10_000,
   /** Entries in one read of a channel. */
   catchUpReadMax: 512,
@@ -159,7 +162,10 @@ export const LIMITS = {
   pollMessagesMax: 500,
   /** Publishes that wait while a slot is being taken over; more are refused with `overloaded`. */
   slotQueueMax: 1_024,
-  /** Nodes that get copies of a slot although the table does not name them: they join, act as owner, or replace a slow copy. */
+  /**
+   * Nodes that get copies of a slot although the table does not name them, because they are joining, act as owner, or
+   * replace a slow copy.
+   */
   extraCopiesMax: 8,
   /** Bytes of entries sent to one peer for its copies, and not confirmed yet. */
   pushWindowBytes: 8 * MiB,

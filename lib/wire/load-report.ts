@@ -16,14 +16,14 @@ export interface NodeUse {
 /** Far above real use, which is around 1,000. */
 const THOUSANDTHS_MAX = 1e9;
 
-/** Crowded channels that one node names. */
+/** The maximum number of channels in `crowds`. */
 export const CROWDS_MAX = 32;
 
 /** What other nodes need to know to send readers to the sender. */
 export interface ClientsReport {
-  /** Sessions, also those that wait for admission. */
+  /** Sessions, including those that wait for admission. */
   readonly clients: number;
-  /** How many more it can serve. */
+  /** How many more sessions it can serve. */
   readonly room: number;
   /** Channels large enough that any node may serve their anonymous readers. */
   readonly crowds: readonly string[];

@@ -8,7 +8,7 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_
 const BASE = 64;
 const TIME_DIGITS = 3;
 const TIME_STEP_MS = 600_000;
-/** After this many steps, which is five years, the numbers begin again. */
+/** After this many steps, which is five years, the numbers wrap around. */
 const STEPS = BASE ** TIME_DIGITS;
 
 /** `time`: ms since 1970 by the cluster's clock. `random`: at least five random characters. */
@@ -26,10 +26,10 @@ export function isNewerLog(log: LogId, than: LogId): boolean {
   return daysNewer(log, than) > 0;
 }
 
-/** How much later the log was begun than the other one; 0 if it was not. */
+/** How many days after `than` the log was begun; 0 if it is not newer. */
 export function daysNewer(log: LogId, than: LogId): number {
   const steps = (stepOf(log) - stepOf(than) + STEPS) % STEPS;
-  // the numbers begin again, so a log that seems newer by half of them or more is older
+  // the numbers wrap around, so a log that seems newer by half their range or more is in fact older
   return steps < STEPS / 2 ? (steps * TIME_STEP_MS) / 86_400_000 : 0;
 }
 

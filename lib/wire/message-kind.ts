@@ -6,7 +6,7 @@
  */
 import { HalodError } from './errors.js';
 
-/** Nodes send a kind as its place in this list, counted from 1, so only append to the list. */
+/** Nodes send a kind as its index in this list, counted from 1, so only append to the list. */
 export const MESSAGE_KINDS = ['ephemeral', 'end', 'failure', 'deletion', 'erased'] as const;
 export type MessageKind = (typeof MESSAGE_KINDS)[number];
 

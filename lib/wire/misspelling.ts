@@ -1,13 +1,14 @@
 /**
- * Tells a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts, which suggests a name
- * for one that is refused in any case, and shares no code with it, so that pages load it only when they need it.
+ * Distinguishes a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts,
+ * which only suggests a name for one that is refused anyway. It shares no code with that file, so that pages load it
+ * only on demand.
  */
 
 /** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */
 export function meantName(name: string, known: readonly string[]): string | undefined {
   const typed = lettersOf(name);
   const near = known.filter((meant) => isNear(typed, lettersOf(meant)));
-  // `kep` is near both `key` and `keep`, but has only letters of the second
+  // `kep` is near both `key` and `keep`, so prefer the name that contains all of its letters
   const foreignLetters = (meant: string): number => [...typed].filter((c) => !lettersOf(meant).includes(c)).length;
   return (
     near.find((meant) => lettersOf(meant) === typed) ?? near.sort((a, b) => foreignLetters(a) - foreignLetters(b))[0]
@@ -29,13 +30,13 @@ function isNear(typed: string, meant: string): boolean {
   return shortened(typed, typos).some((rest) => rests.has(rest));
 }
 
-/** All that remains of a name without up to `count` of its letters. */
+/** Every name that results from removing up to `count` letters. */
 function shortened(name: string, count: number): string[] {
   if (count === 0) return [name];
   return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
 }
 
-/** Each unknown option is looked at once, and no more than `SEEN_MAX` of them. */
+/** Each unknown option is checked only once, and at most `SEEN_MAX` are checked in all. */
 const seen = new Set<string>();
 const SEEN_MAX = 1_000;
 

@@ -5,7 +5,10 @@
 import { HalodError } from './errors.js';
 import { LIMITS } from './limits.js';
 
-/** Values still to come at each open level; the first level is the frame. All scans share it, because none is interrupted. */
+/**
+ * The number of values still to come at each open level; level 0 is the frame. Scans are synchronous, so they can share
+ * it.
+ */
 const remaining = new Uint32Array(LIMITS.msgpackDepthMax + 1);
 
 /**

@@ -54,8 +54,9 @@ function jsonOf(value: unknown): string {
 }
 
 /**
- * Prepares a value for msgpackr, which is misled by a field named `constructor`. It writes integers above 32 bits as floats,
- * which hold them exactly up to 2⁵³. As 64-bit integers they would become BigInts in the JavaScript programs that read them.
+ * Prepares a value for msgpackr: objects become Maps, because a field named `constructor` misleads it. msgpackr writes
+ * integers above 32 bits as floats, which are exact up to 2⁵³. That is intended, because JavaScript readers would
+ * decode 64-bit integers as BigInts.
  */
 export function toMsgpack(value: unknown): unknown {
   if (typeof value === 'string') return wellFormed(value);
@@ -74,7 +75,8 @@ function wellFormed(text: string): string {
 export function msgpackOfJson(json: string): { readonly value: unknown; readonly isExact: boolean } {
   if (!MAY_CHANGE.test(json)) return { value: toMsgpack(JSON.parse(json)), isExact: true };
   let isExact = true;
-  // JSON.parse would round long integers, so they pass through it as strings, marked with half a pair that no other has by then
+  // JSON.parse would round long integers, so pass them as strings, marked with a lone surrogate, which no other string
+  // still has
   const marked = replaceTokens(json, (token) => {
     if (token.startsWith('"')) {
       const text = JSON.parse(token) as string;

@@ -1,6 +1,7 @@
 /**
- * What a channel, a user and an id may be called. Every way into halod checks names here. A name is well-formed Unicode, because
- * UTF-8 cannot hold half a surrogate pair: other nodes would get another name. Names are never trimmed or normalized.
+ * The rules for the names of channels and users, and for ids. Every API of halod checks names here. A name must be
+ * well-formed Unicode, because UTF-8 cannot encode a lone surrogate, so other nodes would get a different name. Names
+ * are never trimmed or normalized.
  */
 import { type ErrorCode, HalodError } from './errors.js';
 import { PUBLIC_LIMITS } from './public-limits.js';

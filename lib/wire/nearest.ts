@@ -42,7 +42,8 @@ export function editDistance(a: string, b: string): number {
 }
 
 /**
- * Refuses unknown names, for calls that delete or revoke: without a parameter they may act on more than their author wanted.
+ * Refuses all unknown names. Used for calls that delete or revoke, which could do more than intended if a parameter
+ * were ignored.
  * @throws HalodError `bad-request`
  */
 export function checkNames(kind: string, names: Iterable<string>, known: readonly string[]): void {
@@ -50,8 +51,9 @@ export function checkNames(kind: string, names: Iterable<string>, known: readonl
 }
 
 /**
- * Refuses only those unknown names that are one slip away from a known one. Others are ignored, because callers and proxies add
- * their own, such as `_=123` against caches. `checked`: the names whose typos are refused, if not all.
+ * Refuses only those unknown names that are one typo away from a known one. Others are ignored, because callers and
+ * proxies add their own, such as the cache buster `_=123`. `checked`: the names whose typos are refused; by default all
+ * known ones.
  * @throws HalodError `bad-request`
  */
 export function checkForTypos(kind: string, names: Iterable<string>, known: readonly string[], checked = known): void {
@@ -60,7 +62,7 @@ export function checkForTypos(kind: string, names: Iterable<string>, known: read
   }
 }
 
-/** Names that are one slip away from a known one, but are words of their own. */
+/** Names that are one typo away from a known one, but are real words, and so are not refused. */
 export const COMMON_NAMES: readonly string[] = ['date', 'form', 'list', 'users'];
 
 function isTypo(name: string, meant: string): boolean {

@@ -26,7 +26,7 @@ export interface PeerFrame {
 const packr = new Packr({ useRecords: false, largeBigIntToFloat: true });
 const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true });
 
-/** The head of the last frame that was written. Frames from peers mostly have the same. */
+/** The head of the last frame that was written. Frames from peers usually have the same head. */
 let head = headOf('', '');
 
 function headOf(viewDigest: string, iteration: string): FrameHead {
@@ -39,7 +39,8 @@ export function encodeFrame(viewDigest: string, iteration: string, messages: rea
 }
 
 function pack(values: readonly unknown[]): Buffer {
-  // copied, so that msgpackr can use its buffer again: each new one is so large that it needs new pages from the system
+  // copy the result, so that msgpackr can reuse its buffer: a new one is so large that it needs fresh pages from the
+  // system
   const bytes = Buffer.from(packr.pack(values, RESET_BUFFER_MODE));
   // after a large frame msgpackr would keep a buffer of four times its size, so give it a small one again
   if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACK_BUFFER_BYTES));

@@ -22,8 +22,8 @@ const GRAMMAR = /^1[~!][A-Za-z0-9_.~!-]*$/;
 const ITEM = /^([A-Za-z0-9_-]{8}-?)\.([0-9a-z]{1,10})$/;
 
 /**
- * If no node has a log any more, its readers get a gap, and the log stays in their positions, but under this name, so that nodes
- * stop looking for it. If a node with the log comes back later, readers do not get messages again that they already had.
+ * If no node has a log any more, its readers get a gap. The log stays in their positions, but under this name, so that
+ * nodes stop looking for it. If a node with the log comes back later, readers do not get the same messages again.
  */
 export function lostName(log: LogId): LogId {
   return `${log}-` as LogId;
@@ -34,7 +34,7 @@ export function isLostName(log: LogId): boolean {
   return log.length > 8;
 }
 
-/** The number of the last entry that the position names of this log, also if the log was lost. */
+/** The number of the last entry that the position names in this log, even if the log was lost. */
 export function lastEntryOf(position: Position, log: LogId): number {
   const s = position.get(log) ?? 0;
   return Math.max(s, position.get(lostName(log)) ?? 0);
@@ -49,9 +49,9 @@ export function readUpTo(position: Position, log: LogId): number {
 }
 
 /**
- * Enough newer logs are named, so this one need not be. Half of the random names of 0.1.0 seem newer than any log, but they are
- * spread over years. So the newer logs must lie close together: all within the longest time that history is kept, or, if such
- * names are among them, enough of them within a season.
+ * Whether the position names enough newer logs that this one counts as read. Half of the random log names of 0.1.0 look
+ * newer than any given log, but their apparent times are spread over years. So the newer logs must lie close together:
+ * either all within `HISTORY_DAYS_MAX`, or at least `NEWEST_LOGS` of them within `SEASON_DAYS`.
  */
 function isImplied(position: Position, log: LogId): boolean {
   if (position.size < NEWEST_LOGS) return false;
@@ -66,7 +66,7 @@ function isImplied(position: Position, log: LogId): boolean {
 export function shortened(position: Position): Position {
   if (position.size <= NEWEST_LOGS) return position;
   const named = [...position].filter(([log], i) => i === 0 || !isImplied(position, log));
-  // names of logs have steps of ten minutes, so more may remain
+  // logs begun within the same ten minutes are not newer than each other, so more than `NEWEST_LOGS` may remain
   return new Map(named.slice(0, PUBLIC_LIMITS.positionLogsMax));
 }
 

@@ -1,4 +1,4 @@
-/** The limits that clients check as well. They have a file of their own so that pages load only these. */
+/** The limits that clients check as well. They are in a separate file so that pages need not load the others. */
 
 const KiB = 1024;
 
@@ -8,7 +8,7 @@ export const PUBLIC_LIMITS = {
   userBytesMax: 200,
   /** Data of one message as JSON text or bytes. */
   dataBytesMax: 64 * KiB,
-  /** Lists and objects within each other, in data. */
+  /** The nesting depth of lists and objects in data. */
   jsonDepthMax: 32,
   channelsPerSession: 128,
   /** Channels in one stream or long-poll over HTTP. */

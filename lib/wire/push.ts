@@ -13,7 +13,7 @@
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
  *             and format 4 the last two numbers are missing, and ignored.
  *
- * Since then, three more parts have the kind of `removed`, each with a flag of its own:
+ * Since wire version 3, three more parts share the kind `removed`, each with a flag of its own:
  *
  *   survivors head  (name  stamp)*
  *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
@@ -28,12 +28,12 @@ import { LIMITS } from './limits.js';
 
 const HAS_WRITER = 4;
 const HEAD_BYTES = 4;
-/** The flags of the parts that have the kind of `removed`. */
+/** The flags that distinguish the parts of the kind `removed`. */
 const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12 } as const;
 const FACTS_MASK = 12;
 /** Room for a number. */
 const NUMBER_BYTES_MAX = 8;
-/** A part has less than 1 MiB. */
+/** This keeps a part below its maximum size of 1 MiB. */
 export const SURVIVORS_PER_PART = 50_000;
 /** Room for the numbers and the log of a run, and the id of its writer. */
 const RUN_BYTES_MAX = 128;
@@ -70,7 +70,7 @@ export interface Removed {
   readonly producers: readonly RemovedUpTo[];
   /** All entries of the channel up to this stamp are removed. */
   readonly removedStamp: number;
-  /** The stamp of the newest clearing among them; 0 if there is none. */
+  /** The stamp of the newest removed entry that deleted the whole history; 0 if there is none. */
   readonly clearedStamp: number;
 }
 
@@ -79,24 +79,24 @@ export type Survivor = readonly [name: number, stamp: number];
 
 export interface SeenLog {
   readonly id: LogId;
-  /** The sender has had all entries up to here. */
+  /** The sender has received all entries up to this number. */
   readonly end: number;
-  /** It may have forgotten what the entries up to here deleted. */
+  /** The sender may have forgotten what the entries up to this number deleted. */
   readonly purgedUpTo: number;
-  /** If it has forgotten the log itself, no entry of that is newer than this stamp. Otherwise 0. */
+  /** If the sender has forgotten the log itself: a stamp that none of its entries exceeds. Otherwise 0. */
   readonly forgottenStamp: number;
 }
 
 export interface CensusPart {
   readonly slot: Slot;
-  /** All kept entries of the slot were sent before it. */
+  /** All kept entries of the slot were sent before this part. */
   readonly followsAllValues: boolean;
-  /** Of the logs that are not listed, the sender has had all entries up to this stamp. */
+  /** Of the logs that are not listed, the sender has received all entries up to this stamp. */
   readonly unlistedUpTo: number;
   readonly logs: readonly SeenLog[];
 }
 
-/** A part about what is gone. */
+/** A part that describes what was removed. */
 export type Facts =
   | ({ readonly type: 'removed' } & Removed)
   | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }

@@ -1,4 +1,4 @@
-/** Queries of apps about a channel, and their answers, the same for the client and an embedded node. */
+/** Apps' queries about a channel, and their answers. They are the same for the client and for an embedded node. */
 import type { After, ListedDeletion, PresentMember, WireMessage } from './client.js';
 
 /** Where a subscription begins. */

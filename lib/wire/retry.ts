@@ -1,6 +1,6 @@
 /** How long to wait before something is tried again, in nodes, commands and clients. errors.ts says which errors allow a retry. */
 
-/** Doubles with each of the `tries` that came before, up to `capMs`. Callers that may fail together multiply it by a random factor. */
+/** The backoff after `tries` earlier attempts: it doubles up to `capMs`. Callers that may fail together add jitter. */
 export function ceilingMs(baseMs: number, capMs: number, tries: number): number {
   // 16 only keeps the power finite, because the cap applies long before
   return Math.min(capMs, baseMs * 2 ** Math.min(tries, 16));

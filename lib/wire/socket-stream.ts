@@ -5,12 +5,12 @@
 
 /** A WebSocket with this subprotocol carries packets. With any other it carries the bytes themselves. */
 export const SOCKET_SUBPROTOCOL = 'halod.socket.v1';
-/** How many bytes an end accepts beyond those that it has passed on. */
+/** How many bytes each end accepts beyond those that it has passed on. */
 export const WINDOW_BYTES = 512 * 1_024;
 export const PACKET_DATA_BYTES_MAX = 64 * 1_024;
 /** How long a client tries to resume. */
 export const RESUME_MS = 30_000;
-/** How long a node keeps a poll that it has no bytes for. */
+/** How long a node holds a poll while it has no bytes to send. */
 export const POLL_WAIT_MS = 10_000;
 /** Close code: the service cannot be reached, or the connection to it broke. */
 export const SERVICE_FAILED = 4502;
@@ -24,14 +24,14 @@ export type SocketClose = readonly [code: number, reason: string];
 export interface PacketHead {
   /** The number of bytes in the stream before those of this packet. */
   readonly at: number;
-  /** The sender has this many bytes of the other direction, and accepts them up to `limit`. */
+  /** The number of bytes that the sender has received. It accepts bytes up to the offset `limit`. */
   readonly received: number;
   readonly limit: number;
   /** The socket closes after the bytes of this packet. */
   readonly close?: SocketClose | undefined;
   /** The secret name of the socket. A client's packet without it opens a new socket. */
   readonly key?: string | undefined;
-  /** From the node, with `key`: its id, by which other nodes find it. */
+  /** From the node, together with `key`: the node's id, by which other nodes find it. */
   readonly node?: string | undefined;
   /** From the node: the client must send a new token. */
   readonly expired?: boolean | undefined;
@@ -99,7 +99,7 @@ export class StreamEnd {
     if (this.#start + pending + bytes.length > this.#buffer.length) {
       const kept = this.#buffer.subarray(this.#start, this.#start + pending);
       const needed = pending + bytes.length;
-      // the array is used again, because allocating takes longer than copying
+      // reuse the array if it is large enough, because allocating takes longer than copying
       if (2 * needed > this.#buffer.length) this.#buffer = new Uint8Array(3 * pending + bytes.length);
       this.#buffer.set(kept);
       this.#start = 0;
@@ -117,12 +117,12 @@ export class StreamEnd {
     return [at, this.#buffer.subarray(from, from + length)];
   }
 
-  /** Call it for a new connection, because what was sent on the last one may be lost. */
+  /** Must be called for each new connection, because what was sent on the previous one may be lost. */
   rewind(): void {
     this.#sent = this.#acknowledged;
   }
 
-  /** False if the packet leaves out bytes, or acknowledges some that were never written. It may be repeated or late. */
+  /** False if the packet skips bytes, or acknowledges some that were never written. Repeated and late packets fit. */
   fits({ head, data }: SocketPacket): boolean {
     return head.received <= this.#written && (data.length === 0 || head.at <= this.#received);
   }

@@ -11,7 +11,7 @@ export function formatStreamPosition(channels: readonly string[], positionOf: (c
   return formatStreamVectors(sorted, vectors);
 }
 
-/** The same, from each channel's position without its `1~`, in the order of `sorted`. */
+/** Like `formatStreamPosition`, but takes each channel's position without its `1~`, in the order of `sorted`. */
 export function formatStreamVectors(sorted: readonly string[], vectors: readonly string[]): string {
   return sorted.length === 1 ? `1~${vectors[0]!}` : `1!${hashList(sorted)}!${vectors.join('!')}`;
 }

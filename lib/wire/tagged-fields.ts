@@ -11,11 +11,12 @@ export const TAGGED_FIELDS = [
   { tag: 4, name: 'ifAbsent', parse: Boolean },
   // only on a message that history shows in its edited form: the time of the edit
   { tag: 5, name: 'edited', parse: Number },
-  // in place of the entry's own: that of the edit, or `versionAfter` the value that the owner removes, hides or shows again
+  // overrides the entry's own version: that of the edit, or `versionAfter` the value that the owner removes, hides or
+  // shows again
   { tag: 6, name: 'version', parse: String },
-  // the owner has published a value or an edit once more, and this is the id of its first message
+  // the owner has republished a value or an edit, and this is the id of the original message
   { tag: 7, name: 'repeats', parse: String },
-  // the entry has the value of a key whose user is missing, but readers get it as a removal
+  // the entry keeps the value of a key whose user is absent, but readers get it as a removal
   { tag: 8, name: 'hidden', parse: Boolean },
 ] as const;
 
@@ -25,7 +26,7 @@ export type TaggedFields = {
 
 /** Only the tagged fields that the message has; null if it has none, like most. A flag that is false counts as absent. */
 export function taggedFieldsOf(message: TaggedFields): TaggedFields | null {
-  // name every field here too: the loop below is too slow to run for each message at each step
+  // a fast path that must name every field, because the loop below is too slow to run for each message
   const { key, replaces, ifAbsent, edited, version, repeats, hidden } = message;
   if ((key ?? replaces ?? message.while ?? ifAbsent ?? edited ?? version ?? repeats ?? hidden) === undefined)
     return null;

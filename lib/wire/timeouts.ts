@@ -1,12 +1,16 @@
 /**
- * The times that depend on each other across nodes, clients and apps: whoever waits must wait longer than the other side may
- * take. test/wire/timeouts.test.ts states how they fit together. A time that concerns only one part stays with that part.
+ * The timeouts that depend on each other across nodes, clients and apps: the side that waits must wait longer than the
+ * other side may take. test/wire/timeouts.test.ts states how they fit together. A timeout that concerns only one part
+ * stays with that part.
  */
 export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
-  /** A numbered message that has waited this long for its turn at the app is answered with `too-many`, and sent again. */
+  /**
+   * A numbered message that has waited this long for the app to be asked about it is answered with `too-many`, and sent
+   * again.
+   */
   appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
   unreachedAfterMs: 5_000,
@@ -14,13 +18,16 @@ export const TIMEOUTS = {
   // a publish
   /** An owner waits this long for the copies of a message. */
   commitMs: 5_000,
-  /** The node that has received a publish answers it within this time, once the app has passed it. */
+  /** The node that has received a publish answers it within this time, counted from the app's approval. */
   routeMs: 10_000,
   /** A client sends a publish again if it has no answer after this time. */
   answerMs: 13_000,
   /** A client or an app tries a publish for this long. */
   publishDeadlineMs: 30_000,
-  /** After a longer stall a node cuts all connections, because a publish that waits in one must not be stored after its deadline. */
+  /**
+   * After a longer stall a node closes all connections, because a publish that is buffered in one may be past its
+   * deadline.
+   */
   stallMaxMs: 30_000,
   /** Nodes remember an id that an app chose for this long, and at least while its message is in history. */
   idTtlMs: 120_000,
@@ -34,13 +41,21 @@ export const TIMEOUTS = {
   readMs: 5_000,
   /** A client tries such a request for this long. */
   queryMs: 10_000,
-  /** It waits this much longer if the node that has the request is still connected, because the answer may be arriving slowly. */
+  /**
+   * The client waits this much longer if the node that has the request is still connected, because the answer may be
+   * arriving slowly.
+   */
   slowAnswerMs: 80_000,
 
   // a connection
-  /** A client waits this long for a socket to open at first: longer than most handshakes, but short enough for a waiting user. */
+  /**
+   * A client's initial timeout for opening a socket: longer than most handshakes, but short enough for a waiting user.
+   */
   openMs: 5_000,
-  /** If a transport has not opened within this time, the next one is tried beside it, because it may only be slow. */
+  /**
+   * If a transport has not opened within this time, the next one is tried in parallel, because the first may just be
+   * slow.
+   */
   headStartMs: 3_000,
   /** From an open socket to `connected`. It is long, because nodes keep clients waiting if many connect at once. */
   connectMs: 30_000,
@@ -48,13 +63,13 @@ export const TIMEOUTS = {
   avoidNodeMs: 10_000,
   /** A node pings each client this often. */
   clientPingMs: 25_000,
-  /** It closes the connection of a client that does not answer within this time. */
+  /** A node closes the connection of a client that does not answer a ping within this time. */
   clientPongMs: 10_000,
   /** A node sends something at least this often to a client that asks for heartbeats. */
   heartbeatMs: 4_000,
   /** A client pings a node that has been silent for this long. */
   silenceMs: 5_000,
-  /** The same while a publish is unanswered. */
+  /** Replaces `silenceMs` while a publish is unanswered. */
   suspectMs: 2_000,
   /** If nothing arrives within this time after that ping, the connection counts as lost. */
   suspectGraceMs: 3_000,
@@ -65,7 +80,9 @@ export const TIMEOUTS = {
   /** How long a node holds a poll while there are no messages, by default and at most. */
   pollWaitMs: 25_000,
   pollWaitMaxMs: 60_000,
-  /** If reading its missed messages takes longer than this, the user of a poll is made present meanwhile. */
+  /**
+   * If reading a poll's missed messages takes longer than this, its user is already marked as present during the read.
+   */
   pollAbsenceMs: 250,
   /** The pause between the polls of a client that may not keep a request open. */
   pollPauseMs: 600,
@@ -83,10 +100,10 @@ export const TIMEOUTS = {
   leavingMoveMs: 2_000,
   /** A node that has left still answers other nodes for this long, because some do not know yet that it left. */
   lingerMs: 700,
-  /** It lingers up to this much longer if other nodes have not confirmed its entries yet. */
+  /** Such a node lingers up to this much longer if other nodes have not confirmed its entries yet. */
   extraLingerMs: 4_000,
   /** A stopping node waits this long until the requests that it has accepted are answered. */
   lastAnswersMs: 5_000,
-  /** It sends its last webhooks until this long after `--drain-timeout`. */
+  /** A stopping node sends its last webhooks until this long after `--drain-timeout`. */
   lastWebhooksMs: 9_000,
 } as const;
