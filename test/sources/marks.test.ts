@@ -1,13 +1,13 @@
 /** The rule by which sources find where a queue has forked. */
 import test from 'ava';
 import fc from 'fast-check';
-import { MARKS_BYTES_MAX, type Mark, type MarkFinding, Marks, printOf } from '../../lib/node/sources/marks.js';
+import { fingerprintOf, MARKS_BYTES_MAX, type Mark, type MarkFinding, Marks } from '../../lib/node/sources/marks.js';
 
 /** The marks of the entries 1 to `count`, stored and read again after every `interval` entries. */
 function marksOf(count: number, interval: number): Marks {
   let marks = Marks.empty();
   for (let n = 1; n <= count; n++) {
-    marks = marks.with(String(n), printOf([String(n)]));
+    marks = marks.with(String(n), fingerprintOf([String(n)]));
     if (n % interval === 0 || n === count) marks = Marks.from(marks.toJSON());
   }
   return marks;
@@ -36,7 +36,7 @@ test('a clean-up and an edited entry are no fork, and a lost entry that is equal
 
 test('the marks fit into the bytes that they are given, and keep the newest', (t) => {
   let marks = Marks.empty();
-  for (let n = 0; n < 100_000; n++) marks = marks.with(`${1_700_000_000_000 + n * 977}-0`, printOf([String(n)]));
+  for (let n = 0; n < 100_000; n++) marks = marks.with(`${1_700_000_000_000 + n * 977}-0`, fingerprintOf([String(n)]));
   for (const bytesMax of [45, 100, MARKS_BYTES_MAX]) {
     t.true(marks.toText(bytesMax).length <= bytesMax);
     t.deepEqual(Marks.from(marks.toText(bytesMax)).newest, marks.newest);

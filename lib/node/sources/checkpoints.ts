@@ -15,12 +15,12 @@ import type { NodeContext } from '../node-context.js';
 import type { SourceMessage } from './message.js';
 import type { SourceStatus } from './status.js';
 
-/** A message with its number among those of its publisher in its channel. */
+/** A message with its sequence number, which counts per publisher and channel. */
 export interface NumberedMessage extends SourceMessage {
   readonly seq: number;
 }
 
-/** How far a source has come. */
+/** How far a source has been read. */
 export interface SourceProgress {
   readonly position?: unknown;
   readonly skipped: number;
@@ -38,7 +38,7 @@ export interface Checkpoint extends SourceProgress {
 /** `json` is null if the message is so large that its data has a key of its own. */
 type StoredMessage = readonly [channel: string, id: string, seq: number, json: string | null];
 
-/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks. */
+/** The position of an outbox may have 14 KB of gaps and 3.5 KB of marks (marks.ts). */
 const POSITION_BYTES_MAX = 18 * 1024;
 /** A checkpoint is one entry, in which 4 KiB are left for the notice and the other fields. */
 export const MESSAGES_BYTES_MAX = LIMITS.entryDataBytesMax - POSITION_BYTES_MAX - 4 * 1024;
@@ -47,7 +47,7 @@ const KEY = { status: 'status', checkpoint: 'checkpoint.', large: 'large.' } as 
 /** Another node has run the source meanwhile, or runs it now. */
 export class Replaced extends Error {}
 
-/** The bytes that the message takes in a checkpoint, with any number. */
+/** An upper bound for the bytes that the message takes in a checkpoint, whatever its sequence number. */
 export function storedBytesOf({ channel, id, json }: SourceMessage): number {
   return Buffer.byteLength(JSON.stringify([channel, id, Number.MAX_SAFE_INTEGER, json])) + 1;
 }
@@ -67,7 +67,10 @@ export class Checkpoints {
   readonly #context: NodeContext;
   readonly #channel: string;
   #term = 0;
-  /** The channel's position after this run's last write, without the number of that entry. */
+  /**
+   * The channel's position after this run's first write, without the number of that entry. `#write` detects other
+   * writers by it.
+   */
   #logs: string | null = null;
   #formerKeys: string[] = [];
   #last: Checkpoint | undefined;
@@ -79,7 +82,8 @@ export class Checkpoints {
 
   /** Begins the next term. Returns the newest checkpoint, if there is one. */
   async open(status: SourceStatus): Promise<Checkpoint | undefined> {
-    // a copy that confirms a write has sent what it holds before, even if it was too slow for the takeover of the slot
+    // write before reading: a copy sends what it holds before it confirms a write, even if it was too slow for the
+    // slot's takeover
     await this.saveStatus(status);
     const keys = await readKeys(this.#context, this.#channel);
     this.#formerKeys = [...keys.keys()].filter((key) => key !== KEY.status);
@@ -97,14 +101,14 @@ export class Checkpoints {
     return { ...stored, messages };
   }
 
-  /** The messages must fit into `MESSAGES_BYTES_MAX`, or be only one. */
+  /** The messages must fit into `MESSAGES_BYTES_MAX`, unless there is only one. */
   async save(checkpoint: Checkpoint): Promise<void> {
     const { messages, position } = checkpoint;
     if (Buffer.byteLength(JSON.stringify(position) ?? '') > POSITION_BYTES_MAX)
       throw new Error(`the position is larger than ${POSITION_BYTES_MAX} bytes`);
     const isLarge = messages.length === 1 && storedBytesOf(messages[0]!) > MESSAGES_BYTES_MAX;
     if (isLarge) {
-      // the last checkpoint must not refer to the data that is replaced next
+      // the previous checkpoint must not refer to the large data that is about to be overwritten
       if (this.#last?.messages.length === 1) await this.save({ ...this.#last, messages: [] });
       await this.#write(KEY.large + this.#term, messages[0]!.json);
     }

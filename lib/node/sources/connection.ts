@@ -10,10 +10,10 @@ export interface QueueSettings {
   warn(text: string): void;
 }
 
-/** A server that is silent for this long is connected again. */
+/** If a server is silent for this long, the source reconnects. */
 export const ANSWER_TIMEOUT_MS = 10_000;
 
-/** As in libpq, and then as in redis-py. */
+/** The parameters that name TLS files: first as in libpq, then as in redis-py. */
 const TLS_FILES = {
   ca: ['sslrootcert', 'ssl_ca_certs'],
   cert: ['sslcert', 'ssl_certfile'],
@@ -53,12 +53,12 @@ export function tlsOptionsOf(url: SourceUrl, mode = parameterOf(url, 'sslmode'))
   }
   if (mode === 'no-verify' || /^(cert_)?none$/i.test(parameterOf(url, 'ssl_cert_reqs') ?? ''))
     options.rejectUnauthorized = false;
-  // a public authority signs for anyone, so without a private one the name must be checked
+  // a public CA signs for anyone, so the host name check is only skipped with a private CA
   if (mode === 'verify-ca' && options.ca !== undefined) options.checkServerIdentity = () => undefined;
   return options;
 }
 
-/** What to append to the text of an error. */
+/** Advice to append to the text of a TLS error; '' for other errors. */
 export function remedyForTls(text: string): string {
   if (/self.signed certificate|unable to (verify the first|get local issuer) certificate/.test(text))
     return '; add sslrootcert=FILE with the authority of the server to the URL, or use sslmode=no-verify';

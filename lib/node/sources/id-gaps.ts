@@ -1,6 +1,6 @@
 /** Tracks which ids of a table have been read, since rows may commit out of the order of their ids. */
 
-/** The ids from one to the other, both included. They are strings because they have 64 bits. */
+/** A range of ids, including both ends. They are strings because they have 64 bits. */
 export type IdGap = readonly [from: string, to: string];
 
 /** All rows up to the id `last` were read, except those in `gaps`, which are in rising order. */
@@ -9,7 +9,7 @@ export interface ReadIds {
   readonly gaps: readonly IdGap[];
 }
 
-/** The same `gaps` are returned unless they change, so that most rows cost no copy. */
+/** Records that `id` was read. Returns the same `gaps` array if it is unchanged, so that most rows cost no copy. */
 export function withId({ last, gaps }: ReadIds, id: string): ReadIds {
   const n = BigInt(id);
   const next = BigInt(last) + 1n;

@@ -1,4 +1,4 @@
-/** The requests that kafka.ts sends about one topic, and the brokers through which it gets in. */
+/** Connects to the brokers of a Kafka cluster, and sends the requests that kafka.ts needs for one topic. */
 import { readFile } from 'node:fs/promises';
 import type { Broker, ClusterMetadata, Consumer, fetchV17, metadataV12, SASLOptions } from '@platformatic/kafka';
 import { libraryError, loadLibrary } from './client-library.js';
@@ -19,7 +19,7 @@ export type Fetched = fetchV17.FetchResponsePartition;
 export interface TopicPartition {
   readonly topicId: string;
   readonly index: number;
-  /** Below 0 if it has none. */
+  /** Negative if the partition has no leader. */
   readonly leader: number;
   readonly leaderEpoch: number;
 }
@@ -27,7 +27,10 @@ export interface TopicPartition {
 export interface Wanted {
   readonly partition: TopicPartition;
   readonly offset: number;
-  /** The leader epoch of the record before the offset. If the broker's log has forked before that, it says where. */
+  /**
+   * The leader epoch of the record before the offset. If the broker's log has diverged before that, the response says
+   * where.
+   */
   readonly lastEpoch?: number;
 }
 
@@ -43,7 +46,7 @@ const EARLIEST = -2n;
 const FETCH_WAIT_MS = 500;
 /** New partitions and leaders are looked for this often. */
 const METADATA_AGE_MS = 1_000;
-/** A broker sends at least one whole batch, so once fetches cannot shrink they get more time. */
+/** The timeout once fetches cannot shrink any further, because a broker always sends at least one whole batch. */
 const PATIENT_TIMEOUT_MS = 6 * ANSWER_TIMEOUT_MS;
 
 /** Returns a function that connects. The connection is closed when its signal is aborted. */
@@ -66,7 +69,7 @@ export async function kafkaConnector(
   return (signal, isPatient) => {
     if (url.user !== '' && !MECHANISMS.includes(mechanism))
       throw new Error(`the mechanism of the URL must be one of ${MECHANISMS.join(', ')}`);
-    // the library passes over a broker that refuses connections, but not over one that does not answer
+    // rotate the list, because the library skips a broker that refuses connections, but not one that does not answer
     const brokers = [...seeds, ...learnt];
     const first = failures++ % brokers.length;
     const consumer = new library.Consumer({
@@ -83,7 +86,7 @@ export async function kafkaConnector(
       ...(url.user !== '' && { sasl: { mechanism, username: url.user, password: url.password } }),
     });
     acceptLeaderless(consumer, library);
-    // the next request fails too
+    // ignore the event, because the next request fails too
     consumer.on('error', () => undefined);
     signal.addEventListener('abort', () => void consumer.close(true).catch(() => undefined));
     return new TopicConnection(consumer, topic, onBrokers);
@@ -110,7 +113,7 @@ export class TopicConnection {
     return partitions.map(({ leader, leaderEpoch }, index) => ({ topicId, index, leader, leaderEpoch }));
   }
 
-  /** The first offset of each of these partitions, and the one after its last, by its index. */
+  /** The first offset and the end offset of each of these partitions, by partition index. */
   async bounds(partitions: readonly TopicPartition[]): Promise<{ starts: number[]; ends: number[] }> {
     const wanted = { topics: [this.#topic], partitions: { [this.#topic]: partitions.map(({ index }) => index) } };
     const list = async (options: object): Promise<number[]> =>
@@ -119,8 +122,9 @@ export class TopicConnection {
   }
 
   /**
-   * The partitions must have the same leader, which must not be answering another fetch. A `look` waits for nothing, and also sees
-   * open transactions. The broker refuses the fetch if its leader epoch is no longer that of the partition.
+   * The partitions must have the same leader, which must not be answering another fetch. In the mode `look`, the fetch
+   * does not wait, and also sees open transactions. The broker refuses the fetch if the partition's leader epoch has
+   * changed.
    */
   async fetch(wanted: readonly Wanted[], maxBytes: number, mode: 'read' | 'look'): Promise<Fetched[]> {
     const { leader, topicId } = wanted[0]!.partition;

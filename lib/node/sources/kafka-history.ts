@@ -1,7 +1,7 @@
-/** Applies the rule of marks.ts to a partition of a Kafka topic. */
+/** Detects with marks (marks.ts) whether a partition of a Kafka topic still has the history that was read. */
 import type { KafkaRecord, RecordsBatch } from '@platformatic/kafka';
 import type { TopicConnection, TopicPartition } from './kafka-connection.js';
-import { type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
+import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from './marks.js';
 
 /** How far a partition was read. */
 export interface PartitionPosition {
@@ -24,17 +24,17 @@ export function recordsOf(batch: RecordsBatch): readonly KafkaRecord[] {
   return batch.attributes & IS_CONTROL_BATCH ? [] : batch.records;
 }
 
-/** The leader epoch and a digest. A batch without records has only the epoch. */
-export function printOfRecord(batch: RecordsBatch, record?: KafkaRecord): string {
+/** A record's fingerprint: the leader epoch and a digest. A batch without records has only the epoch. */
+export function fingerprintOfRecord(batch: RecordsBatch, record?: KafkaRecord): string {
   if (record === undefined) return `${batch.partitionLeaderEpoch}.`;
   const time = String(batch.firstTimestamp + record.timestampDelta);
-  return `${batch.partitionLeaderEpoch}.${printOf([time, record.value ?? ''])}`;
+  return `${batch.partitionLeaderEpoch}.${fingerprintOf([time, record.value ?? ''])}`;
 }
 
-const epochOf = ({ print }: Mark): number => Number(print.split('.')[0]);
-const digestIn = (print: string): string => print.split('.')[1]!;
+const epochOf = ({ fingerprint }: Mark): number => Number(fingerprint.split('.')[0]);
+const digestIn = (fingerprint: string): string => fingerprint.split('.')[1]!;
 
-/** A partition with the offsets that it has now. */
+/** A partition with its current start and end offsets. */
 export class PartitionLog {
   readonly #connection: TopicConnection;
   readonly #partition: TopicPartition;
@@ -48,7 +48,7 @@ export class PartitionLog {
     this.#end = end;
   }
 
-  /** Where to continue. `hasForked`: offsets may be used again. */
+  /** Returns where to continue reading. `hasForked`: the log has diverged, so offsets may be reused. */
   async check(from: PartitionPosition): Promise<PartitionPosition & { lost: string[]; hasForked: boolean }> {
     const name = `partition ${this.#partition.index}`;
     const divergence = await this.#divergenceFrom(from.marks.newest);
@@ -65,7 +65,7 @@ export class PartitionLog {
     return { offset: this.#within(offset), marks: fork?.kept ?? from.marks, lost, hasForked };
   }
 
-  /** Where to continue in another topic of the same name: at its start, unless it is a copy with the same offsets. */
+  /** Where to continue after the topic was recreated: at its start, unless it is a copy with the same offsets. */
   async checkReplaced({ offset, marks }: PartitionPosition): Promise<PartitionPosition> {
     let isCopy = false;
     const fork = await marks.findFork(async (some) => {
@@ -95,7 +95,8 @@ export class PartitionLog {
   }
 
   #resumptionAt({ after, before, unsure }: Fork, divergence?: Divergence): { offset: number; repeated: number } {
-    const [earliest, latest] = [Number(after?.place ?? -1) + 1, Math.min(Number(before.place), this.#end)];
+    const earliest = Number(after?.place ?? -1) + 1;
+    const latest = Math.min(Number(before.place), this.#end);
     if (divergence?.epoch === epochOf(before) && divergence.end >= earliest && divergence.end <= latest)
       return { offset: divergence.end, repeated: 0 };
     // without an older mark, the whole partition would be repeated
@@ -113,18 +114,18 @@ export class PartitionLog {
     return epoch < 0 ? undefined : { epoch, end: Number(endOffset) };
   }
 
-  /** A record that is missing below `sureUpTo` was removed by retention or compaction. */
+  /** Looks up each mark. A record that is missing below `sureUpTo` was removed by retention or compaction. */
   async #look(marks: readonly Mark[], sureUpTo: number): Promise<MarkFinding[]> {
     const findings: MarkFinding[] = [];
     let batches: readonly RecordsBatch[] = [];
-    for (const { place, print } of marks) {
+    for (const { place, fingerprint } of marks) {
       const offset = Number(place);
-      const canExist = offset >= this.#start && offset < this.#end && digestIn(print) !== '';
+      const canExist = offset >= this.#start && offset < this.#end && digestIn(fingerprint) !== '';
       if (canExist && !batches.some((batch) => endOf(batch) > offset)) batches = await this.#batchesAt(offset);
       const batch = canExist ? batches.find((one) => endOf(one) > offset) : undefined;
       const record = batch?.records.find(({ offsetDelta }) => Number(batch.firstOffset) + offsetDelta === offset);
       if (record === undefined) findings.push(offset < sureUpTo ? 'gone' : 'other');
-      else findings.push(digestIn(printOfRecord(batch!, record)) === digestIn(print) ? 'same' : 'other');
+      else findings.push(digestIn(fingerprintOfRecord(batch!, record)) === digestIn(fingerprint) ? 'same' : 'other');
     }
     return findings;
   }

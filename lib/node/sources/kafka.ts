@@ -4,12 +4,12 @@ import type { SourceEntry } from '../../config/source.js';
 import type { QueueSettings } from './connection.js';
 import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
 import { type Fetched, kafkaConnector, type TopicConnection, type TopicPartition } from './kafka-connection.js';
-import { endOf, PartitionLog, type PartitionPosition, printOfRecord, recordsOf } from './kafka-history.js';
+import { endOf, fingerprintOfRecord, PartitionLog, type PartitionPosition, recordsOf } from './kafka-history.js';
 import { MARKS_BYTES_MAX, Marks } from './marks.js';
 import { PageSize } from './page-size.js';
 import type { QueueBatch, Source } from './read-ahead.js';
 
-/** What is stored of `Progress`. The positions of 1.0.0-rc.2 have only the first two fields. */
+/** The stored form of `Progress`. Positions of 1.0.0-rc.2 have only the first two fields. */
 interface TopicPosition {
   readonly topicId: string;
   readonly offsets: readonly number[];
@@ -20,16 +20,16 @@ interface TopicPosition {
 interface Progress {
   /** A topic that is created again has another id. */
   readonly topicId: string;
-  /** How often a partition has forked. It keeps the ids of the messages apart. */
+  /** How often any partition has forked. It is part of message ids, so that a reused offset gets a new id. */
   readonly epoch: number;
   readonly partitions: readonly PartitionPosition[];
 }
 
-/** A fetch asks for this many bytes for each entry of the page size. */
+/** A fetch asks for this many bytes times the page size. */
 const BYTES_PER_ENTRY = 1_024;
-/** The partitions share this much of the position for their marks. */
+/** The bytes of the position that all partitions share for their marks. */
 const ALL_MARKS_BYTES = 9_000;
-/** With more partitions, not even one mark of each fits into the position. */
+/** With more partitions, not even one mark per partition fits into the position. */
 const MARKED_PARTITIONS_MAX = 250;
 
 export async function topicReader(topic: string, settings: QueueSettings): Promise<Source['read']> {
@@ -61,11 +61,11 @@ class TopicReader {
   readonly #pageSize: PageSize;
   readonly #fieldCheck: FieldCheck;
   #progress: Progress;
-  /** Of each partition, the leader epoch in which its history was checked. */
+  /** For each partition, the leader epoch in which its history was checked. */
   readonly #checked = new Map<number, number>();
-  /** Of each partition, the offset at which its first open transaction begins, or else its end. */
+  /** For each partition, the last stable offset: where its first open transaction begins, or else its end. */
   readonly #ends = new Map<number, number>();
-  /** The request that each broker is answering. */
+  /** The fetch in flight to each broker. */
   readonly #fetches = new Map<number, Promise<readonly [broker: number, Fetched[]]>>();
 
   constructor(connection: TopicConnection, progress: Progress, pageSize: PageSize, fieldCheck: FieldCheck) {
@@ -75,13 +75,14 @@ class TopicReader {
     this.#fieldCheck = fieldCheck;
   }
 
-  /** It resolves only after a fetch has succeeded, because no other answer shows that records can arrive. */
+  /** Resolves only after a fetch has succeeded, because no other answer shows that records can arrive. */
   async next(): Promise<QueueBatch<TopicPosition>> {
     const before = this.#progress;
     const all = await this.#connection.partitions();
     const led = all.filter(({ leader }) => leader >= 0);
-    const unled = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
-    const noLeader = unled.length > 0 ? `partition ${unled.slice(0, 10).join(', ')} has no leader` : undefined;
+    const leaderless = all.filter(({ leader }) => leader < 0).map(({ index }) => index);
+    const noLeader =
+      leaderless.length > 0 ? `partition ${leaderless.slice(0, 10).join(', ')} has no leader` : undefined;
     const isSameTopic = all[0]!.topicId === before.topicId || before.topicId === '';
     if (led.length === 0 || (noLeader !== undefined && !isSameTopic)) throw new Error(noLeader);
     const lost = isSameTopic ? await this.#checkPartitions(all) : await this.#checkReplaced(all);
@@ -100,8 +101,8 @@ class TopicReader {
   }
 
   /**
-   * Checks the partitions that are new or have a new leader. A fetch of an offset that Kafka no longer has fails, so the next
-   * attempt comes here too. Returns a report of what was lost.
+   * Checks the partitions that are new or have a new leader, and returns a report of what was lost. Fetching an offset
+   * that Kafka no longer has fails, so the reconnect that follows leads here too.
    */
   async #checkPartitions(all: readonly TopicPartition[]): Promise<string | undefined> {
     const due = all.filter(({ index, leader, leaderEpoch }) => leader >= 0 && this.#checked.get(index) !== leaderEpoch);
@@ -132,7 +133,7 @@ class TopicReader {
     return 'the topic was replaced; its unread records are gone';
   }
 
-  /** Gives up the open fetches, because a broker answers one at a time. */
+  /** First waits for the fetches in flight and discards them, because a broker answers one request at a time. */
   async #logsOf(partitions: readonly TopicPartition[]): Promise<(readonly [TopicPartition, PartitionLog])[]> {
     await Promise.allSettled(this.#fetches.values());
     this.#fetches.clear();
@@ -174,11 +175,11 @@ class TopicReader {
       for (const record of recordsOf(batch)) {
         const offset = Number(batch.firstOffset) + record.offsetDelta;
         if (offset < next) continue;
-        marks = marks.with(String(offset), printOfRecord(batch, record));
+        marks = marks.with(String(offset), fingerprintOfRecord(batch, record));
         entries.push(new RecordEntry(record, before, index, { offset: offset + 1, marks }));
       }
       next = endOf(batch);
-      if (recordsOf(batch).length === 0) marks = marks.with(String(next - 1), printOfRecord(batch));
+      if (recordsOf(batch).length === 0) marks = marks.with(String(next - 1), fingerprintOfRecord(batch));
     }
     this.#ends.set(index, Number(lastStableOffset));
     if (next > before.partitions[index]!.offset) this.#progress = movedTo(before, index, { offset: next, marks });
@@ -194,7 +195,7 @@ function fieldsOf({ key, headers }: KafkaRecord): Record<string, Buffer | null> 
   return { ...Object.fromEntries(headers.map(([name, value]) => [String(name), value])), key };
 }
 
-/** Its position and fields are computed only when they are needed. */
+/** A record as an entry. Its position and fields are computed only when they are needed. */
 class RecordEntry implements SourceEntry<TopicPosition> {
   readonly id: string;
   readonly json: Uint8Array | string;

@@ -1,9 +1,10 @@
 /**
- * The rule by which all sources tell whether a queue still has the history that they have read.
+ * How all sources tell whether a queue still has the history that they have read.
  *
- * An id or offset proves nothing, because a server hands it out again after a failover or a restore. So a position has marks: the
- * place and a fingerprint of the newest entries that were read, and of ever fewer older ones. The history is the same as far as
- * the queue still has those entries. Where it has others, it has forked, and reading continues after the last mark before that.
+ * An id or offset proves nothing, because a server reuses it after a failover or a restore. So a position includes
+ * marks. A mark is the id or offset of an entry that was read, with a fingerprint of its content. The newest entries
+ * all have one, and older ones ever more sparsely. The history is the same as far as the queue still has those entries.
+ * Where it has different ones, it has forked, and reading continues after the last mark before the fork.
  */
 import { crc32 } from 'node:zlib';
 
@@ -12,38 +13,38 @@ export interface Mark {
   readonly n: number;
   /** Its id or offset. */
   readonly place: string;
-  readonly print: string;
+  readonly fingerprint: string;
 }
 
 /**
- * What a queue has at the place of a mark. `gone`: nothing, which a clean-up explains. `other`: another entry, or nothing where
- * no clean-up could have removed it.
+ * What a queue has at the place of a mark. `gone`: nothing, but a clean-up explains that. `other`: a different entry,
+ * or nothing although no clean-up could have removed it.
  */
 export type MarkFinding = 'same' | 'gone' | 'other';
 
 export interface Fork {
   /** The marks before the fork. */
   readonly kept: Marks;
-  /** The newest of them. */
+  /** The last mark before the fork. */
   readonly after: Mark | undefined;
   /** The first mark beyond the fork. */
   readonly before: Mark;
-  /** How many entries were read between those two. They may be on either side. */
+  /** How many entries were read between those two marks. They may be on either side of the fork. */
   readonly unsure: number;
 }
 
 /** This many of the newest entries all have a mark. Beyond them, marks are up to an eighth of their age apart. */
 const DENSE_MARKS = 128;
 const AGE_PER_STEP = 8;
-/** New marks are thinned out when there are this many. */
+/** The marks are thinned out when there are this many. */
 const MARKS_MAX = 768;
 export const MARKS_BYTES_MAX = 3_500;
-/** If the queue has these newest entries, the older ones are not looked up. */
+/** If the queue still has this many newest entries, the older marks are not looked up. */
 const FIRST_LOOK = 8;
-/** The length of the beginning that a place shares with the one before it is stored as one digit in this base. */
+/** Places are prefix-compressed: the length of the prefix shared with the previous place is one digit in this base. */
 const RADIX = 36;
 
-export function printOf(parts: readonly (string | Uint8Array)[]): string {
+export function fingerprintOf(parts: readonly (string | Uint8Array)[]): string {
   return parts.reduce((sum: number, part) => (part.length === 0 ? sum : crc32(part, sum)), 0).toString(RADIX);
 }
 
@@ -52,14 +53,14 @@ export function* agesOfMarks(ageMax: number): Generator<number> {
   for (let age = 0; age <= ageMax; age += Math.floor(stepAt(age, DENSE_MARKS))) yield age;
 }
 
-/** What operators read of a fork. `repeated`: at most how many entries are delivered again. */
+/** The report of a fork for operators. `repeated`: an upper bound for the entries that are delivered again. */
 export function reportOfFork(queue: string, resumesAfter: string | undefined, repeated: number): string {
   const where = resumesAfter === undefined ? 'is read from its beginning' : `is read on after ${resumesAfter}`;
   const risk = repeated > 0 ? `, and up to ${repeated} may be repeated` : '';
   return `${queue} has gone back in its history, as after a failover or a restore, and ${where}; any entries that it lost before they were read are gone${risk}`;
 }
 
-/** Immutable. Successive ones share a list, so that an entry costs no copy. */
+/** Immutable. Successive instances share one list, so that adding a mark costs no copy. */
 export class Marks {
   readonly #list: Mark[];
   readonly #length: number;
@@ -72,15 +73,15 @@ export class Marks {
     return new Marks([], count);
   }
 
-  /** A position that was stored has the text, and one that was not has the marks themselves. */
+  /** Accepts both forms, because a stored position has the text, and one in memory has the instance. */
   static from(saved: Marks | string): Marks {
     if (saved instanceof Marks) return saved;
     const [count, ...words] = saved.split(' ');
-    let last = { n: 0, place: '', print: '' };
+    let last = { n: 0, place: '', fingerprint: '' };
     const list = words.map((word) => {
-      const [rest, print, step = 1] = word.slice(1).split(',');
+      const [rest, fingerprint, step = 1] = word.slice(1).split(',');
       const place = last.place.slice(0, Number.parseInt(word[0]!, RADIX)) + rest;
-      last = { n: last.n + Number(step), place, print: print! };
+      last = { n: last.n + Number(step), place, fingerprint: fingerprint! };
       return last;
     });
     return new Marks(list, Number(count));
@@ -102,16 +103,16 @@ export class Marks {
   }
 
   /** `step`: how many entries were read since the last mark, this one included. */
-  with(place: string, print: string, step = 1): Marks {
+  with(place: string, fingerprint: string, step = 1): Marks {
     const isShared = this.#list.length === this.#length && this.#length < MARKS_MAX;
     const list = isShared ? this.#list : thinned(this.all, DENSE_MARKS);
-    list.push({ n: this.#count + step, place, print });
+    list.push({ n: this.#count + step, place, fingerprint });
     return new Marks(list, this.#count + step);
   }
 
   /**
-   * Null if the history is the same. An entry may have been edited, or be equal to a lost one by chance, so the fork is put where
-   * the fewest findings contradict it.
+   * Returns null if the history is the same. An entry may have been edited, or may equal a lost one by chance, so the
+   * fork is placed where the fewest findings contradict it.
    */
   async findFork(look: (marks: readonly Mark[]) => Promise<readonly MarkFinding[]>): Promise<Fork | null> {
     const { all } = this;
@@ -119,6 +120,7 @@ export class Marks {
     if (findings.includes('same') && !findings.includes('other')) return null;
     if (all.length > FIRST_LOOK) findings = await look(all);
     let at = all.length;
+    // the score of a fork before mark i: how many marks from i on confirm it, minus how many contradict it
     for (let i = all.length - 1, score = 0, best = 0; i >= 0; i--) {
       score += { other: 1, gone: 0, same: -1 }[findings[i]!];
       if (findings[i] === 'other' && score > 0 && score >= best) [at, best] = [i, score];
@@ -128,7 +130,7 @@ export class Marks {
     return { kept: new Marks(all.slice(0, at), before.n - 1), after, before, unsure: before.n - (after?.n ?? 0) - 1 };
   }
 
-  /** Leaves out as many marks as it must, but never the newest. */
+  /** Serializes the marks. Leaves out as many as needed to fit into `bytesMax`, but never the newest. */
   toText(bytesMax: number): string {
     if (this.#text?.bytesMax === bytesMax) return this.#text.text;
     for (let list = this.all, dense = DENSE_MARKS; ; dense /= 2) {
@@ -144,11 +146,12 @@ export class Marks {
   }
 }
 
+/** How many entries apart marks may be at this distance from the newest entry. */
 function stepAt(age: number, dense: number): number {
   return age < dense ? 1 : (age * DENSE_MARKS) / (AGE_PER_STEP * dense);
 }
 
-/** Keeps the newest and the oldest mark, and between them those without which a step would be too long. */
+/** Keeps the newest and the oldest mark, and as few between them as `stepAt` allows. */
 function thinned(list: readonly Mark[], dense: number): Mark[] {
   const kept = list.slice(-1);
   for (let i = list.length - 2; i >= 0; i--) {
@@ -158,9 +161,10 @@ function thinned(list: readonly Mark[], dense: number): Mark[] {
   return kept.reverse();
 }
 
-function wordOf({ n, place, print }: Mark, last: Mark | undefined): string {
+/** A mark as text: `<length of shared prefix><rest of place>,<fingerprint>[,<entries since the last mark>]`. */
+function wordOf({ n, place, fingerprint }: Mark, last: Mark | undefined): string {
   let shared = 0;
   while (shared < Math.min(place.length, RADIX - 1) && place[shared] === last?.place[shared]) shared++;
   const step = n - (last?.n ?? 0);
-  return `${shared.toString(RADIX)}${place.slice(shared)},${print}${step === 1 ? '' : `,${step}`}`;
+  return `${shared.toString(RADIX)}${place.slice(shared)},${fingerprint}${step === 1 ? '' : `,${step}`}`;
 }

@@ -1,4 +1,4 @@
-/** Makes a message of an entry of a source. */
+/** Converts an entry of a source into a message. */
 import { isUtf8 } from 'node:buffer';
 import type { SourceEntry } from '../../config/source.js';
 import { isOfSource } from '../../core/session/grants.js';
@@ -13,7 +13,7 @@ export interface SourceMessage {
   readonly json: string;
 }
 
-/** The data of an entry that the queue cannot send, as its source has found out. */
+/** Stands in for the data of an entry that the queue cannot send. */
 export class Unreadable extends Uint8Array {
   readonly why: string;
 
@@ -26,7 +26,7 @@ export class Unreadable extends Uint8Array {
 const FIELD = /\{([^{}]+)\}/g;
 const UTF_8 = new TextDecoder('utf-8', { fatal: true });
 
-/** A channel such as `orders:{customer}`: its texts, and between them the names of its fields. */
+/** A channel such as `orders:{customer}`, split into literal text (even indices) and field names (odd indices). */
 export type Template = readonly string[];
 
 export function templateOf(channel: string): Template {
@@ -50,7 +50,7 @@ export function messageOf(sourceName: string, template: Template, entry: SourceE
   return { channel, id, json };
 }
 
-/** Undefined if the entry cannot be a message for another reason. */
+/** Whether the entry has this field; undefined if its data cannot be read. */
 export function hasField(entry: Pick<SourceEntry, 'json' | 'fields'>, name: string): boolean | undefined {
   if (Object.hasOwn(entry.fields ?? {}, name)) return true;
   try {

@@ -1,6 +1,6 @@
 /**
- * Publishes the messages of a checkpoint. They are numbered within each channel, so its owner stores each of them once and in
- * order however often it is sent, and whether or not the history still holds it (R4 in docs/design/channels.md).
+ * Publishes the messages of a checkpoint. They are numbered within each channel, so the owner stores each one once and
+ * in order, however often it is sent, and whether or not the history still holds it (R4 in docs/design/channels.md).
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendResult } from '../../core/types.js';
@@ -9,17 +9,20 @@ import type { NodeContext } from '../node-context.js';
 import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 
-/** Owners forget a publisher 15 minutes after its last message in a channel, so a name is given up well before that. */
+/**
+ * Owners forget a publisher 15 minutes after its last message in a channel, so the publisher's name is replaced well
+ * before that.
+ */
 const NAME_LIFETIME_MS = 5 * 60_000;
 const NAME_BYTES = 9;
 const CHANNELS_PER_NAME_MAX = 100_000;
-/** If an owner has waited this long for a message that was acknowledged before, the cluster has lost that message. */
+/** If an owner still lacks an earlier, acknowledged message after this time, the cluster has lost that message. */
 const ORDER_TIMEOUT_MS = 30_000;
 const FIRST_RETRY_DELAY_MS = 20;
 const RETRY_DELAY_MAX_MS = 1_000;
 
 interface PublisherListener {
-  /** The channel will never take this message. */
+  /** The channel has refused this message permanently. */
   onRefused(message: SourceMessage, why: string): void;
   /** Messages have been refused for a while, and are still retried. */
   onWaiting(why: string): void;
@@ -40,7 +43,7 @@ export class NumberedPublisher {
     this.#signal = signal;
   }
 
-  /** Call it only when all earlier messages are published. */
+  /** Assigns sequence numbers. Must only be called when all earlier messages are published. */
   number(messages: readonly SourceMessage[]): Pick<Checkpoint, 'publisher' | 'messages'> {
     const now = this.#context.now();
     if (now >= this.#nameExpiresAt || this.#numbers.size > CHANNELS_PER_NAME_MAX) {
@@ -56,18 +59,24 @@ export class NumberedPublisher {
     return { publisher: this.#name, messages: numbered };
   }
 
-  /** Retries until it is aborted. Returns the messages that need new numbers, because their owners cannot continue the old ones. */
+  /**
+   * Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the
+   * sequence.
+   */
   async publish({ publisher, messages }: Checkpoint): Promise<SourceMessage[]> {
     const firstTriedAt = this.#context.now();
     const toRenumber: SourceMessage[] = [];
-    /** Channels in whose numbers a refused message has left a hole. */
+    /** Channels in whose sequence a refused message has left a hole. */
     const withHole = new Set<string>();
     let unanswered = messages;
     for (let waitMs = FIRST_RETRY_DELAY_MS; unanswered.length > 0; waitMs = Math.min(2 * waitMs, RETRY_DELAY_MAX_MS)) {
       this.#signal.throwIfAborted();
       const results = await this.#send(publisher, unanswered, firstTriedAt);
       const toRetry: NumberedMessage[] = [];
-      /** By channel: `toRetry` or `toRenumber`. All later messages follow the first that has failed, to keep their order. */
+      /**
+       * For each channel, `toRetry` or `toRenumber`. Later messages go to the same list as the first failure, to keep
+       * their order.
+       */
       const listOf = new Map<string, SourceMessage[]>();
       const isOverdue = this.#context.now() - firstTriedAt > ORDER_TIMEOUT_MS;
       for (const [i, result] of results.entries()) {
@@ -76,8 +85,8 @@ export class NumberedPublisher {
         const { channel } = message;
         const { code } = result;
         if (!listOf.has(channel)) {
-          if (code === 'publisher-unknown' || (code === 'order' && (isOverdue || withHole.has(channel))))
-            listOf.set(channel, toRenumber);
+          const isHolePermanent = code === 'order' && (isOverdue || withHole.has(channel));
+          if (code === 'publisher-unknown' || isHolePermanent) listOf.set(channel, toRenumber);
           else if (ERRORS[code]?.retry) listOf.set(channel, toRetry);
           else withHole.add(channel);
           // `deleted`: it was stored by an earlier attempt, and the app has deleted it since

@@ -1,4 +1,6 @@
-/** How much a source asks for at once. It outlives the connection, so that a read that has failed is retried with less. */
+/**
+ * How much a source reads at once. It outlives the connection, so that a failed read is retried with a smaller page.
+ */
 
 const PAGE_SIZE_MAX = 512;
 const FIRST_SIZE = 32;

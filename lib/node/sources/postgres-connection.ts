@@ -7,7 +7,7 @@ import { ANSWER_TIMEOUT_MS, parameterOf, TLS_PARAMETERS, tlsOptionsOf } from './
 /** The values of a row, as text. */
 export type Row = readonly (string | null)[];
 
-/** `pg` takes these as they are. */
+/** Parameters that are passed to `pg` unchanged. */
 const PASSED_ON = [
   'application_name',
   'fallback_application_name',
@@ -22,9 +22,12 @@ export const PARAMETERS = [
   ...PASSED_ON,
   ...TLS_PARAMETERS,
 ];
-/** The server must give up before this side does, because a session that waits for a lock does not notice that it was closed. */
+/**
+ * The server must time out before this client does, because a session that waits for a lock does not notice a
+ * disconnect.
+ */
 const LIMITS = `set local lock_timeout = 2000; set local statement_timeout = ${ANSWER_TIMEOUT_MS - 2_000};`;
-/** An app in this process may have given `pg` parsers of its own. */
+/** Reads all values as text, because an app in this process may have given `pg` parsers of its own. */
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;
 
 /** As in libpq, the parameters `host` and `port` may be lists, and replace the hosts before the path. */
@@ -42,10 +45,10 @@ export function addressesOf(url: SourceUrl): QueueAddress[] {
 export class PostgresConnection {
   readonly #client: pg.Client;
   readonly #socket = new Socket();
-  /** Later queries fail only with "not queryable". */
+  /** The first error, kept because later queries only fail with "not queryable". */
   #failure: Error | undefined;
 
-  /** It is closed when `signal` is aborted. */
+  /** The connection is closed when `signal` is aborted. */
   static async open(
     library: typeof pg,
     url: SourceUrl,
@@ -72,7 +75,7 @@ export class PostgresConnection {
     this.#client.on('error', (error) => {
       this.#failure ??= error;
     });
-    // `query_timeout` would limit the whole answer, however steadily it arrives
+    // an idle timeout on the socket, because `query_timeout` would limit the whole answer, however steadily it arrives
     const silent = new Error(`the server has not answered for ${ANSWER_TIMEOUT_MS / 1_000} s`);
     this.#socket.on('timeout', () => {
       this.#failure ??= silent;
@@ -80,7 +83,7 @@ export class PostgresConnection {
     });
   }
 
-  /** It takes no parameters, because only a query without them may have several statements. */
+  /** Takes no parameters, because only a query without them may have several statements. */
   async query(text: string): Promise<Row[]> {
     this.#socket.setTimeout(ANSWER_TIMEOUT_MS);
     try {

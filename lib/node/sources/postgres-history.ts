@@ -1,27 +1,33 @@
-/** Applies the rule of marks.ts to an outbox, whose rows the app may also delete and update. */
+/**
+ * Detects with marks (marks.ts) whether an outbox still has the history that was read. The app may also delete and
+ * update rows.
+ */
 import { isWithin, type ReadIds } from './id-gaps.js';
-import { agesOfMarks, type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
-import type { OutboxPage, OutboxTable, RowPrints } from './postgres-table.js';
+import { agesOfMarks, type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from './marks.js';
+import type { OutboxPage, OutboxTable, RowFingerprints } from './postgres-table.js';
 
 /** The positions of 1.0.0-rc.2 have only the first five fields. */
 export interface OutboxPosition extends ReadIds {
   readonly table: string;
-  /** The file of the sequence, which changes when the sequence is restarted, and when the database is dumped and restored. */
+  /**
+   * The filenode of the sequence, which changes when the sequence is restarted, and when the database is dumped and
+   * restored.
+   */
   readonly file: string;
-  /** Of the data of the row `last`. */
+  /** The digest of the data in the row `last`. */
   readonly digest: string;
-  /** The life of the server in which the marks were last checked. */
+  /** Identifies the run of the server in which the marks were last checked: `OutboxPage.life` and `statisticsSince`. */
   readonly life: string | undefined;
   /**
-   * The origin of the table. While it stays, a row from another transaction is a new one, even if its data is the same. Null for
-   * good once the app has updated a row, which changes its transaction too.
+   * `ServerIdentity.origin`. While it is unchanged, a row from another transaction is a new row, even if its data is
+   * the same. Null forever once the app has updated a row, because an update changes the row's transaction too.
    */
   readonly origin: string | null | undefined;
   /** The highest id up to `last` that the table still had. */
   readonly top: string;
-  /** The gaps up to this id have been waited for. */
+  /** All transactions that could fill a gap up to this id have ended. */
   readonly swept: string;
-  /** The columns that are part of the prints; undefined if the marks are yet to be made. */
+  /** The columns that are part of the fingerprints; undefined if the marks have yet to be created. */
   readonly fields: string | undefined;
   readonly marks: Marks;
 }
@@ -29,14 +35,14 @@ export interface OutboxPosition extends ReadIds {
 export type SavedPosition = Pick<OutboxPosition, 'table' | 'last' | 'gaps' | 'file' | 'digest'> &
   Partial<OutboxPosition>;
 
-/** Marks that are far apart are counted as no more entries apart than this, so that the count stays exact as a number. */
+/** Caps the distance between two marks, so that the count of entries stays a safe integer. */
 const STEP_MAX = 1e9;
 
 const WRITER_DIGITS = 2;
 
-/** The print of a mark ends with the last digits of the row's transaction. */
-export function markOf({ print, xmin }: RowPrints): string {
-  return print + Number(xmin).toString(36).padStart(WRITER_DIGITS, '0').slice(-WRITER_DIGITS);
+/** The fingerprint for a row's mark. It ends with the last digits of the row's transaction id. */
+export function markOf({ fingerprint, xmin }: RowFingerprints): string {
+  return fingerprint + Number(xmin).toString(36).padStart(WRITER_DIGITS, '0').slice(-WRITER_DIGITS);
 }
 
 export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPosition {
@@ -55,11 +61,11 @@ export function positionOf(table: OutboxTable, saved?: SavedPosition): OutboxPos
     return { ...beginning, table: table.name, fields, marks: Marks.empty() };
   const position = { ...beginning, top: saved.last, ...saved };
   if (saved.fields === fields) return { ...position, fields, marks: Marks.from(saved.marks!) };
-  // without marks of these columns, only the data of the last row can be checked
-  return { ...position, fields: undefined, marks: Marks.empty(1).with(saved.last, printOf([saved.digest])) };
+  // the marks are missing or cover other columns, so only the data of the last row can be checked
+  return { ...position, fields: undefined, marks: Marks.empty(1).with(saved.last, fingerprintOf([saved.digest])) };
 }
 
-/** Compares a position with what a read from it has shown. */
+/** Compares a position with a page that was read from it. */
 export class HistoryCheck {
   readonly #table: OutboxTable;
   readonly #position: OutboxPosition;
@@ -68,7 +74,7 @@ export class HistoryCheck {
   readonly #file: string;
   readonly #top: bigint;
   readonly #isSameLife: boolean;
-  /** A row has appeared where all were deleted. */
+  /** A row has appeared among ids that were already read and deleted. */
   readonly #hasRefilled: boolean;
   #hasOtherWriters = false;
   #hasUpdatedRows = false;
@@ -86,7 +92,10 @@ export class HistoryCheck {
     this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
   }
 
-  /** `wasAway`: the table was not watched since the position. With `lost`, the read must be repeated. */
+  /**
+   * `wasAway`: the table was not watched since the position was saved. If the result has `lost`, the read must be
+   * repeated.
+   */
   async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
     const { marks: former, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
@@ -103,33 +112,36 @@ export class HistoryCheck {
     const { last, repeated } = await this.#resumptionAt(fork);
     const lost = reportOfFork(this.#table.name, last === '0' ? undefined : `the id ${last}`, repeated);
     const gaps = checked.gaps.filter(([, to]) => BigInt(to) < BigInt(last));
-    const digest = (await this.#table.printsOf([last])).get(last)?.digest ?? '';
+    const digest = (await this.#table.fingerprintsOf([last])).get(last)?.digest ?? '';
     const marks = last === '0' ? Marks.empty() : fork.kept;
     return { position: await this.#withMarks({ ...checked, last, gaps, digest, top: last, swept: last, marks }), lost };
   }
 
   async #look(marks: readonly Mark[]): Promise<MarkFinding[]> {
-    const rows = await this.#table.printsOf(marks.map(({ place }) => place));
+    const rows = await this.#table.fingerprintsOf(marks.map(({ place }) => place));
     const sequence = await this.#table.lastOfSequence();
-    const isCutOff = (id: bigint): boolean => {
+    const isLostByFork = (id: bigint): boolean => {
       if (id <= this.#top) return false;
       if (this.#hasRefilled) return true;
       if (typeof sequence === 'bigint') return id > sequence;
-      // a clean-up would hardly remove the newest rows, leave older ones, and coincide with a restart
+      // a clean-up is unlikely to remove the newest rows, leave older ones, and coincide with a restart
       return !this.#isSameLife && id <= BigInt(this.#position.top);
     };
-    const findings = marks.map(({ place, print }): MarkFinding => {
+    const findings = marks.map(({ place, fingerprint }): MarkFinding => {
       const row = rows.get(place);
-      if (row === undefined) return isCutOff(BigInt(place)) ? 'other' : 'gone';
-      if (this.#position.fields === undefined) return print === printOf([row.digest]) ? 'same' : 'other';
-      if (print === markOf(row)) return 'same';
-      if (print.slice(0, -WRITER_DIGITS) !== row.print) return 'other';
+      if (row === undefined) return isLostByFork(BigInt(place)) ? 'other' : 'gone';
+      if (this.#position.fields === undefined) return fingerprint === fingerprintOf([row.digest]) ? 'same' : 'other';
+      if (fingerprint === markOf(row)) return 'same';
+      if (fingerprint.slice(0, -WRITER_DIGITS) !== row.fingerprint) return 'other';
       this.#hasOtherWriters = true;
-      return !this.#isSameLife && this.#origin !== null && this.#origin === this.#position.origin ? 'other' : 'same';
+      const isSameOrigin = this.#origin !== null && this.#origin === this.#position.origin;
+      return !this.#isSameLife && isSameOrigin ? 'other' : 'same';
     });
     const last = BigInt(this.#position.last);
-    if (!this.#isSameLife || this.#hasRefilled || (typeof sequence === 'bigint' && sequence < last)) return findings;
-    // the same server loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
+    const isSequenceBehind = typeof sequence === 'bigint' && sequence < last;
+    if (!this.#isSameLife || this.#hasRefilled || isSequenceBehind) return findings;
+    // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a
+    // `setval`
     this.#hasUpdatedRows = findings.includes('other');
     this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
     if (this.#mayBeReplaced && this.#top < BigInt(this.#position.top)) return findings;
@@ -139,7 +151,8 @@ export class HistoryCheck {
   async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
     const { last, file, top } = this.#position;
     if (after === undefined && unsure > 0) {
-      // nothing is known of earlier rows, so they are taken for the old ones if most ids are still there
+      // there are no marks of earlier rows, so assume that they are the old ones if the table still reaches half of the
+      // ids read
       const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
       return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
     }
@@ -153,14 +166,14 @@ export class HistoryCheck {
     return { last: String(resumed), repeated: Math.min(unsure, Number(unknownUpTo - resumed)) };
   }
 
-  /** If the position has no marks, or some are outdated, makes them from the rows that the table has now. */
+  /** If the position has no marks, or some are outdated, creates them from the table's current rows. */
   async #withMarks(position: OutboxPosition): Promise<OutboxPosition> {
     const isOutdated = this.#hasUpdatedRows || (this.#hasOtherWriters && position.origin !== null);
     if (position.fields !== undefined && !isOutdated) return position;
     const top = BigInt(position.top);
     const ids = Array.from(agesOfMarks(Number(top) - 1), (age) => String(top - BigInt(age)));
     let marks = top === 0n && position.last !== '0' ? Marks.empty().with(position.last, '') : Marks.empty();
-    for (const [id, row] of await this.#table.printsOf(ids)) {
+    for (const [id, row] of await this.#table.fingerprintsOf(ids)) {
       const step = marks.newest === undefined ? 1 : Number(BigInt(id) - BigInt(marks.newest.place));
       marks = marks.with(id, markOf(row), Math.min(step, STEP_MAX));
     }

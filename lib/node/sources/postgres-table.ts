@@ -2,28 +2,28 @@
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
 import { type Content, SAMPLE_ENTRIES } from './field-check.js';
 import type { ReadIds } from './id-gaps.js';
-import { printOf } from './marks.js';
+import { fingerprintOf } from './marks.js';
 import { Unreadable } from './message.js';
 import type { PostgresConnection, Row } from './postgres-connection.js';
 
-export interface RowPrints {
-  /** Of the data. */
+export interface RowFingerprints {
+  /** The digest of the data. */
   readonly digest: string;
-  /** Of the data, and of the columns that name the channel. */
-  readonly print: string;
+  /** The fingerprint of the data and of the columns that name the channel. */
+  readonly fingerprint: string;
   /** The transaction that wrote the row, or updated it last. */
   readonly xmin: string;
 }
 
-export interface OutboxRow extends RowPrints, Required<Content> {
+export interface OutboxRow extends RowFingerprints, Required<Content> {
   readonly id: string;
 }
 
-/** From one snapshot. */
+/** The result of one read. All fields come from the same snapshot. */
 export interface OutboxPage {
   /** The first rows that were not read. */
   readonly rows: readonly OutboxRow[];
-  /** It changes when the server restarts or is replaced, and when the sequence does. */
+  /** Identifies this run of the server. It changes when the server or the sequence is restarted or replaced. */
   readonly life: string;
   /** 0 if the table is empty. */
   readonly newestId: bigint;
@@ -32,9 +32,12 @@ export interface OutboxPage {
 }
 
 export interface ServerIdentity {
-  /** It changes when the server recovers from the crash of one of its processes, which is no restart. */
+  /** Changes when the server recovers from the crash of one of its processes, which does not count as a restart. */
   readonly statisticsSince: string;
-  /** The same for the table in a standby or a copy of the files, but not after a restore from a dump. Null if it is hidden. */
+  /**
+   * Identifies the table: the same in a standby or a copy of the files, but not after restoring a dump. Null without
+   * the privilege.
+   */
   readonly origin: string | null;
 }
 
@@ -48,7 +51,7 @@ interface TableFacts {
   readonly is_standby: boolean;
 }
 
-/** The sequence is the one in the column's default, which the column need not own, or else that of its identity. */
+/** The sequence is the one in the default of `id`, which the column need not own, or else the one of its identity. */
 const describe = (table: string): string => `
 select to_json(facts) from (
   select format('%I.%I', nspname, relname) as name, columns, sequence, seqincrement = 1 and seqcache = 1 as is_in_order,
@@ -107,7 +110,7 @@ export class OutboxTable {
   readonly #isJsonb: boolean;
   readonly #literals: { readonly table: string; readonly sequence: string };
   readonly #values: readonly string[];
-  readonly #prints: string;
+  readonly #fingerprints: string;
 
   /** @throws Error if the table cannot be read without missing rows */
   static async open(connection: PostgresConnection, table: string, fields: readonly string[]): Promise<OutboxTable> {
@@ -132,7 +135,7 @@ export class OutboxTable {
     this.#isJsonb = facts.is_jsonb;
     this.#literals = { table: connection.literal(this.name), sequence: connection.literal(this.sequence) };
     this.#values = this.fields.map((field) => `t.${connection.identifier(field)}::text`);
-    this.#prints = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
+    this.#fingerprints = `t.xmin, ${DIGEST}, ${this.fields.length === 0 ? "''" : `hashtext(row(${this.#values})::text)`}`;
   }
 
   /**
@@ -152,7 +155,7 @@ export class OutboxTable {
           (select concat(id, ' ', xmin) from ${this.name} where id <= ${BigInt(last)} order by id desc limit 1)
         offset 0
       ) facts left join (
-        select ${['t.id::bigint', this.#prints, ...values]}
+        select ${['t.id::bigint', this.#fingerprints, ...values]}
         from (
           select t.* from unnest(${lows}, ${highs}) wanted (low, high) cross join lateral (
             select xmin, * from ${this.name} where id between wanted.low and wanted.high order by id limit ${limit}
@@ -184,7 +187,7 @@ export class OutboxTable {
     }
   }
 
-  /** As bytes, so that one row cannot fail the others. */
+  /** Reads the data as bytes, so that one row with an invalid encoding cannot fail the others. */
   async readNewest(): Promise<Content[]> {
     const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;
     const rows = await this.#query(`select ${bytes} from ${this.name} order by id desc limit ${SAMPLE_ENTRIES}`);
@@ -204,11 +207,11 @@ export class OutboxTable {
     return (await this.#value(`select min(id) < ${BigInt(id)} from ${this.name}`)) === 't';
   }
 
-  /** Of those rows that exist, in the order of their ids. */
-  async printsOf(ids: readonly string[]): Promise<Map<string, RowPrints>> {
-    const query = `select id, ${this.#prints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
+  /** The fingerprints of those rows that exist, in the order of their ids. */
+  async fingerprintsOf(ids: readonly string[]): Promise<Map<string, RowFingerprints>> {
+    const query = `select id, ${this.#fingerprints} from ${this.name} t where id = any(${bigints(ids)}) order by id`;
     const rows = await this.#query(query);
-    return new Map(rows.map(([id, ...prints]) => [id!, printsOf(prints)]));
+    return new Map(rows.map(([id, ...fingerprints]) => [id!, fingerprintsOf(fingerprints)]));
   }
 
   /** The highest id below `before` that was written by the same transaction as the row `id`. */
@@ -218,7 +221,10 @@ export class OutboxTable {
       where id >= ${BigInt(id)} and id < ${BigInt(before)} and xmin = (select xmin from ${this.name} where id = ${BigInt(id)} limit 1)`);
   }
 
-  /** `unused`: it has not handed out an id since it was created or restarted. */
+  /**
+   * The last id that the sequence handed out. `unused`: none since it was created or restarted. `hidden`: no privilege
+   * to read it.
+   */
   async lastOfSequence(): Promise<bigint | 'unused' | 'hidden'> {
     const { sequence } = this.#literals;
     const value = await this.#value(`
@@ -236,7 +242,10 @@ export class OutboxTable {
     return { statisticsSince: row![0] ?? '', origin: row![1] === 't' ? await this.#value(origin) : null };
   }
 
-  /** The updates of partitions are not counted for their table. */
+  /**
+   * Whether rows may have been updated. Always true for a partitioned table, whose statistics omit the updates of its
+   * partitions.
+   */
   async mayHaveUpdates(): Promise<boolean> {
     const query = `
       select relhassubclass or pg_stat_get_tuples_updated(oid) > 0 from pg_class where oid = ${this.#literals.table}::regclass`;
@@ -244,7 +253,7 @@ export class OutboxTable {
   }
 
   #rowOf([id, xmin, digest, ofFields, text, ...values]: Row, unreadable: Error | undefined): OutboxRow {
-    const row = { id: id!, ...printsOf([xmin!, digest!, ofFields!]), json: text!, fields: NO_FIELDS };
+    const row = { id: id!, ...fingerprintsOf([xmin!, digest!, ofFields!]), json: text!, fields: NO_FIELDS };
     if (unreadable !== undefined) return { ...row, json: new Unreadable(unreadable.message) };
     if (this.fields.length > 0) row.fields = Object.fromEntries(this.fields.map((field, i) => [field, values[i]]));
     if (this.#isJsonb && Buffer.byteLength(row.json) > PUBLIC_LIMITS.dataBytesMax)
@@ -275,8 +284,8 @@ async function queryTable(connection: PostgresConnection, table: string, text: s
   }
 }
 
-function printsOf([xmin, digest, ofFields]: Row): RowPrints {
-  return { xmin: xmin!, digest: digest!, print: printOf([digest! + ofFields]) };
+function fingerprintsOf([xmin, digest, ofFields]: Row): RowFingerprints {
+  return { xmin: xmin!, digest: digest!, fingerprint: fingerprintOf([digest! + ofFields]) };
 }
 
 function bigints(ids: readonly string[]): string {

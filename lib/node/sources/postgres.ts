@@ -2,8 +2,9 @@
  * Reads a PostgreSQL outbox: a table with a serial `id` and a column `data`. It needs no trigger, extra column or replication slot.
  *
  * Ids commit out of order, so the position lists the ids that were missing when later ones were read, and each poll looks for them
- * again. A transaction that takes an id holds a lock on the sequence until it ends. So once all that held such a lock have ended,
- * the ids that were missing before, and still are, will never come. An open transaction holds up no other rows.
+ * again. A transaction that takes an id holds a lock on the sequence until it ends. So once all holders of that lock
+ * have ended, the ids that were missing before, and still are, will never come. An open transaction does not hold up
+ * other rows.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { SourceEntry } from '../../config/source.js';
@@ -18,7 +19,7 @@ import { HistoryCheck, markOf, type OutboxPosition, positionOf, type SavedPositi
 import { isOfValue, type OutboxPage, type OutboxRow, OutboxTable, type ServerIdentity } from './postgres-table.js';
 import type { QueueBatch, Source } from './read-ahead.js';
 
-/** The gaps up to `upTo` are final once these transactions have ended. */
+/** Waits for the transactions in `writers`. Once they have ended, the gaps up to `upTo` are final. */
 interface Sweep {
   readonly upTo: bigint;
   /** The gaps that need not be watched after that. */
@@ -29,7 +30,10 @@ interface Sweep {
 const POLL_INTERVAL_MS = 15;
 /** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
 const GAPS_MAX = 300;
-/** A row with an id of its own leaves a gap that the sequence has yet to fill. So this many gaps that may be ahead of it stay open. */
+/**
+ * A row with an explicit id leaves a gap that the sequence has yet to fill. So the widest such gaps, up to this many,
+ * stay open.
+ */
 const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
 const TABLE_CHECK_MS = 1_000;
@@ -74,7 +78,9 @@ async function nameOf(
   );
   const [found] = await connection.query(`select ${oids}`);
   const name = names.find((_, i) => found![i] !== null);
-  if (name !== undefined || found!.at(-1) === null || found!.at(-1) !== found!.at(-2)) return name ?? names[0]!;
+  const [unqualifiedOid, savedOid] = found!.slice(-2);
+  const wasReadWithoutSchema = savedOid !== null && savedOid === unqualifiedOid;
+  if (name !== undefined || !wasReadWithoutSchema) return name ?? names[0]!;
   // 1.0.0-rc.2 ignored the parameter
   warn(`the schema of the URL has no table ${table}, so ${saved!.table} is read as before`);
   return table;
@@ -85,7 +91,7 @@ class OutboxReader {
   readonly #pageSize: PageSize;
   readonly #fieldCheck: FieldCheck;
   #position: OutboxPosition;
-  /** What the first read has shown of the server. */
+  /** The server's identity at the first read. */
   #server: ({ readonly life: string } & ServerIdentity) | undefined;
   /** The id and transaction that the highest row up to the position should have; undefined until the history is checked. */
   #top: string | undefined;
@@ -161,7 +167,10 @@ class OutboxReader {
     }
   }
 
-  /** Checks the marks at first, and whenever the highest row that was read has changed. Returns the report of a fork. */
+  /**
+   * Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a
+   * fork.
+   */
   async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
     const top = `${page.top?.id} ${page.top?.xmin}`;
     if (top === this.#top) return undefined;
@@ -176,7 +185,10 @@ class OutboxReader {
     return lost;
   }
 
-  /** Also looks for updates. The sequence is asked after the table, so it is behind only if it has not chosen that id. */
+  /**
+   * Checks for updated rows, and for a sequence that is behind. It is read after the table, so it is never behind an id
+   * it chose.
+   */
   async #checkTable(newestId: bigint): Promise<void> {
     if (performance.now() < this.#checkAt) return;
     this.#checkAt = performance.now() + TABLE_CHECK_MS;
@@ -193,7 +205,7 @@ class OutboxReader {
   }
 
   #entryOf(row: OutboxRow, ids: ReadIds): SourceEntry<OutboxPosition> {
-    const { id, xmin, json, digest, print, fields } = row;
+    const { id, xmin, json, digest, fingerprint, fields } = row;
     const before = this.#position;
     const isTop = id === ids.last || BigInt(id) > BigInt(before.top);
     if (isTop) this.#top = `${id} ${xmin}`;
@@ -205,8 +217,9 @@ class OutboxReader {
       top: isTop ? id : before.top,
       marks: before.marks.with(id, markOf(row)),
     };
-    // another life of the server may use the id again, and even the number of the transaction
-    return { id: `${id}-${xmin}-${print}`, json, fields, position: this.#position };
+    // after a failover or a restore the server may reuse the id, and even the transaction id, so the fingerprint is
+    // included
+    return { id: `${id}-${xmin}-${fingerprint}`, json, fields, position: this.#position };
   }
 
   /** Returns a sweep once the next read sees every row that will ever commit in its gaps. */
@@ -221,7 +234,7 @@ class OutboxReader {
     if (closing.length === 0 && BigInt(gaps.at(-1)![1]) <= BigInt(swept)) return null;
     const writers = await this.#table.writers();
     const sweep = this.#sweep ?? { upTo: BigInt(last), closing, writers };
-    // a transaction gets another name when it is prepared, so all prepared ones are waited for
+    // wait for all prepared transactions, because a transaction gets another name when it is prepared
     sweep.writers = writers.filter((writer) => writer === 'prepared' || sweep.writers.includes(writer));
     this.#sweep = sweep.writers.length > 0 ? sweep : null;
     return this.#sweep === null ? sweep : null;

@@ -1,4 +1,6 @@
-/** Reads a source while earlier entries are being published, and reads again from the last position when the source fails. */
+/**
+ * Reads a source while earlier entries are being published, and restarts from the last position when the source fails.
+ */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import type { SourceBatch, SourceEntry } from '../../config/source.js';
@@ -6,7 +8,7 @@ import { MESSAGES_BYTES_MAX, storedBytesOf } from './checkpoints.js';
 import { messageOf, type SourceMessage, type Template, templateOf } from './message.js';
 
 export interface QueueBatch<P = unknown> extends SourceBatch<P> {
-  /** What the source cannot see or check at present, although it reads. */
+  /** What the source currently cannot see or check, although reading works. */
   readonly caveat?: string | undefined;
 }
 
@@ -18,7 +20,10 @@ export interface Source {
 
 /** What was read, in the order of the source. */
 export type Item = {
-  /** Only the last position of a checkpoint is asked for, so a source may compute positions in a getter. */
+  /**
+   * The position after this item. Only that of a checkpoint's last item is read, so a source may compute it in a
+   * getter.
+   */
   readonly after: { readonly position?: unknown };
   readonly bytes: number;
 } & (
@@ -43,7 +48,7 @@ export class ReadAhead {
   readonly #items: Item[] = [];
   #bytes = 0;
   #last: Item['after'] = {};
-  /** Entries that are not among the items yet. */
+  /** The number of entries in the source that have not become items yet. */
   #unread: number | null = null;
   #hasAnswered = false;
   #failure: unknown = null;
@@ -101,7 +106,10 @@ export class ReadAhead {
     }
   }
 
-  /** Takes as many items as fit into a checkpoint, but at least one. Returns none if none comes within `timeoutMs`. */
+  /**
+   * Takes as many items as fit into a checkpoint, but at least one. Returns an empty list if none arrives within
+   * `timeoutMs`.
+   */
   async take(timeoutMs: number): Promise<Item[]> {
     if (this.#items.length === 0) {
       const timer = setTimeout(() => this.#changes.emit('added'), timeoutMs);

@@ -5,9 +5,9 @@ import { remedyForTls } from './connection.js';
 
 const LENGTH_MAX = 400;
 const CAUSES_MAX = 5;
-/** The password in any URL, also in that of an app's own source. */
+/** Matches the password in any URL, including the URLs of an app's own source. */
 const PASSWORD_IN_URL = /(\/\/[^\s/:@]*:)[^\s/]*@/g;
-/** Redis quotes the arguments of a command that it does not know, also those of AUTH. */
+/** Redis quotes the arguments of a command that it does not know, including those of AUTH. */
 const QUOTED_ARGUMENTS = /, with args beginning with:.*/;
 
 export function describeFailure(error: unknown, source: SourceOptions): string {
@@ -27,8 +27,8 @@ function messagesOf(error: unknown): string[] {
 }
 
 /**
- * The passwords, both percent-encoded and decoded. One that errors contain anyway, such as the name of the user, is left out
- * because stars in that place would give it away.
+ * The passwords, both percent-encoded and decoded. A password that errors contain anyway, such as one that equals the
+ * user's name, is left out, because asterisks in that place would give it away.
  */
 function secretsOf(source: SourceOptions): string[] {
   const { url, ...others } = source as SourceOptions & { url?: string };

@@ -1,4 +1,4 @@
-/** Connects to the Redis that has a stream, and tells whether what that server says is current. */
+/** Connects to the Redis server that has a stream, and checks that this server is up to date. */
 import { isIP } from 'node:net';
 import type { QueueAddress, SourceUrl } from '../../config/source-url.js';
 import { libraryError, loadLibrary } from './client-library.js';
@@ -19,7 +19,7 @@ export type RedisRole = 'primary' | 'replica' | 'unchecked';
 
 const WANTED = 'redis@6';
 const PARAMETERS = ['db', 'user', 'username', 'password'];
-/** A node of a Redis Cluster names the one that has the key. */
+/** The error with which a node of a Redis Cluster names the node that has the key. */
 const MOVED = /^MOVED \d+ (.*):(\d+)$/;
 
 export function databaseOf(url: SourceUrl): number {
@@ -57,12 +57,12 @@ export async function redisConnector(
 export class RedisConnection {
   readonly #client;
   readonly #asBytes;
-  /** Later commands fail only with "the client is closed". */
+  /** The first error, kept because later commands only fail with "the client is closed". */
   #failure: unknown;
 
   constructor({ createClient, RESP_TYPES }: RedisLibrary, url: SourceUrl, { host, port }: QueueAddress) {
     const limits = { reconnectStrategy: false, connectTimeout: ANSWER_TIMEOUT_MS, socketTimeout: ANSWER_TIMEOUT_MS };
-    // Node sends no name unless it is given one
+    // Node sends no server name (SNI) unless it is given one
     const tls = url.isSecure && { tls: true, ...tlsOptionsOf(url), servername: isIP(host) === 0 ? host : undefined };
     const place = host.startsWith('/') ? { path: host } : { host: host || 'localhost', port, ...tls };
     const username = url.user || parameterOf(url, 'username', 'user');
@@ -95,14 +95,14 @@ export class RedisConnection {
     return this.#client.sendCommand<T>(command, this.#asBytes);
   }
 
-  /** @throws Error if the server gets no writes */
+  /** @throws Error if the server is a Sentinel, or a replica that has lost its primary */
   async role(): Promise<RedisRole> {
     const ask = (...command: string[]): Promise<unknown[]> =>
       this.send<unknown[]>(command).catch((error: unknown) => {
         if (!this.#client.isReady) throw error;
         return [];
       });
-    // HELLO needs no right, but says nothing of a replica's link
+    // HELLO needs no permission, but says nothing about a replica's link to its primary
     const hello = await ask('HELLO', '2');
     const said = (name: string): unknown => (hello.includes(name) ? hello[hello.indexOf(name) + 1] : undefined);
     if (said('mode') === 'sentinel')

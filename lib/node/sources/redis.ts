@@ -1,11 +1,11 @@
 /**
- * Reads a Redis stream, without a consumer group. Redis skips dropped entries silently, so the position counts the entries up to
- * it, and each read compares that with the stream's own counters.
+ * Reads a Redis stream, without a consumer group. Redis skips dropped entries silently, so the position includes a
+ * count of the entries before it, and each read compares that count with the stream's own counters.
  */
 import { isUtf8 } from 'node:buffer';
 import type { QueueSettings } from './connection.js';
 import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
-import { type Fork, type Mark, type MarkFinding, Marks, printOf, reportOfFork } from './marks.js';
+import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from './marks.js';
 import { PageSize } from './page-size.js';
 import type { QueueBatch, Source } from './read-ahead.js';
 import { databaseOf, type RedisConnection, type RedisRole, redisConnector } from './redis-connection.js';
@@ -17,7 +17,10 @@ interface StreamPosition {
   readonly id: string;
   /** How many entries had been added up to that one; null while that is not known. */
   readonly count: number | null;
-  /** How often an app's own ids have begun again. It keeps the ids of the messages apart. */
+  /**
+   * How often the app's own ids have started over. It is part of message ids, so that a reused entry id gets a new
+   * message id.
+   */
   readonly epoch: number;
   /** The highest id that was read before a fork. A server whose clock is behind may choose the ids up to it again. */
   readonly peak: string | undefined;
@@ -38,10 +41,13 @@ type StreamEntry = readonly [id: Buffer, fields: readonly Buffer[]];
 const BLOCK_MS = 1_000;
 const ROLE_CHECK_MS = 1_000;
 const BEFORE_ALL = '0-0';
-/** Ids from here on are times, as Redis chooses them, and so keep rising in a new stream. Lower ones are an app's counter. */
+/**
+ * Ids from here on are timestamps chosen by Redis, which keep rising in a new stream. Lower ids are an app's own
+ * counter.
+ */
 const FIRST_TIME_ID = '1000000000000-0';
-/** The print of an entry of which only the id is known. */
-const ANY_PRINT = '';
+/** The fingerprint of an entry of which only the id is known. It matches any content. */
+const ANY_FINGERPRINT = '';
 const NO_STREAM: StreamInfo = {
   added: 0,
   length: 0,
@@ -66,12 +72,12 @@ export async function streamReader(stream: string, settings: QueueSettings): Pro
   };
 }
 
-/** 1.0.0-rc.2 ignored the parameter `db`, so with that its position is one in another database. */
+/** 1.0.0-rc.2 ignored the parameter `db`, so if that is set, a position of that release belongs to another database. */
 function positionOf(stream: string, saved: StreamPosition | undefined, hasDbParameter: boolean): StreamPosition {
   if (saved?.stream !== stream || (saved.marks === undefined && hasDbParameter))
     return beginningOf(stream, saved === undefined ? 0 : saved.epoch + 1);
   if (saved.marks !== undefined) return { ...saved, marks: Marks.from(saved.marks) };
-  return { ...saved, marks: saved.id === BEFORE_ALL ? Marks.empty() : Marks.empty(1).with(saved.id, ANY_PRINT) };
+  return { ...saved, marks: saved.id === BEFORE_ALL ? Marks.empty() : Marks.empty(1).with(saved.id, ANY_FINGERPRINT) };
 }
 
 function beginningOf(stream: string, epoch: number): StreamPosition {
@@ -131,7 +137,7 @@ class StreamReader {
     return this.#connection.send<unknown[]>(['XINFO', 'STREAM', this.#stream]).then(infoOf, noStreamOr);
   }
 
-  /** Only entries that the counters include. */
+  /** Reads only up to `lastId`, so that the page agrees with the counters. */
   #readPage({ lastId }: StreamInfo): Promise<{ page: StreamEntry[]; isFull: boolean }> {
     const read = async (size: number) => {
       const range = ['XRANGE', this.#stream, `(${this.#position.id}`, lastId, 'COUNT', String(size)];
@@ -150,7 +156,7 @@ class StreamReader {
     return (await this.#connection.sendForBytes<StreamEntry[]>(['XRANGE', this.#stream, id, id]))[0];
   }
 
-  /** Returns the batch that moves the position, unless the history is the same. */
+  /** Returns a batch that moves the position, or null if the history is the same. */
   async #checkHistory(info: StreamInfo, isBehind: boolean): Promise<QueueBatch<StreamPosition> | null> {
     const from = this.#position;
     // a stream that is missing may yet be restored, so it is checked once it is back
@@ -169,7 +175,7 @@ class StreamReader {
   /** `mayCatchUp`: entries beyond the end of the stream may still come. */
   async #look(marks: readonly Mark[], mayCatchUp: boolean): Promise<MarkFinding[]> {
     const entries = await Promise.all(marks.map(({ place }) => this.#entryAt(place)));
-    // asked last, so that it explains whatever was trimmed meanwhile
+    // read the counters last, so that they account for whatever was trimmed meanwhile
     const info = await this.#info();
     return marks.map((mark, i) =>
       mayCatchUp && entries[i] === undefined ? 'gone' : findingOf(mark, entries[i], info),
@@ -195,8 +201,9 @@ function infoOf(list: readonly unknown[]): StreamInfo {
   };
 }
 
-function findingOf({ place, print }: Mark, entry: StreamEntry | undefined, info: StreamInfo): MarkFinding {
-  if (entry !== undefined) return print === ANY_PRINT || print === printOf(entry[1]) ? 'same' : 'other';
+function findingOf({ place, fingerprint }: Mark, entry: StreamEntry | undefined, info: StreamInfo): MarkFinding {
+  if (entry !== undefined)
+    return fingerprint === ANY_FINGERPRINT || fingerprint === fingerprintOf(entry[1]) ? 'same' : 'other';
   if (isBefore(info.lastId, place)) return 'other';
   const isTrimmed = info.firstId === undefined || isBefore(place, info.firstId);
   return isTrimmed || !isBefore(info.lastDeletedId, place) ? 'gone' : 'other';
@@ -205,9 +212,9 @@ function findingOf({ place, print }: Mark, entry: StreamEntry | undefined, info:
 function afterFork(from: StreamPosition, fork: Fork, { lastId }: StreamInfo): QueueBatch<StreamPosition> {
   const { kept, after, before, unsure } = fork;
   const hasTimes = isTime(from.id) && isTime(lastId);
-  // entries with a time before that of a lost one are old
-  const byTime = hasTimes && unsure > 0 ? (isBefore(lastId, before.place) ? lastId : before.place) : undefined;
-  const id = byTime ?? after?.place;
+  // entries with a timestamp before that of the first lost entry have already been read
+  const idByTime = isBefore(lastId, before.place) ? lastId : before.place;
+  const id = hasTimes && unsure > 0 ? idByTime : after?.place;
   const peak = from.peak !== undefined && isBefore(from.id, from.peak) ? from.peak : from.id;
   const position = {
     ...beginningOf(from.stream, hasTimes ? from.epoch : from.epoch + 1),
@@ -228,13 +235,13 @@ function batchOf(
   const { stream, epoch } = from;
   let { marks, peak } = from;
   const entries = page.map(([idBytes, bytes], i) => {
-    const [id, print] = [idBytes.toString(), printOf(bytes)];
-    marks = marks.with(id, print);
+    const [id, fingerprint] = [idBytes.toString(), fingerprintOf(bytes)];
+    marks = marks.with(id, fingerprint);
     if (peak !== undefined && isBefore(peak, id)) peak = undefined;
     const position = { stream, id, count: count === null ? null : count + i + 1, epoch, peak, marks };
     const { json, fields } = contentOf(bytes);
     return {
-      id: `${id}${epoch === 0 ? '' : `.${epoch}`}${peak === undefined ? '' : `.${print}`}`,
+      id: `${id}${epoch === 0 ? '' : `.${epoch}`}${peak === undefined ? '' : `.${fingerprint}`}`,
       json,
       fields,
       position,
@@ -251,7 +258,7 @@ function batchOf(
   };
 }
 
-/** `list` has names and values in turn. */
+/** `list` alternates between names and values. */
 function contentOf(list: readonly Buffer[]): Required<Content> {
   const pairs: [string, string][] = [];
   for (let at = 0; at < list.length; at += 2) pairs.push([list[at]!.toString(), list[at + 1]!.toString()]);

@@ -1,6 +1,7 @@
 /**
- * One run of a source on this node. Each batch is first stored in the cluster, together with the position after it, and only
- * then published. So the next run can finish a batch without the source, and under the same numbers, wherever this one stops.
+ * One run of a source on this node. Each batch is first stored in the cluster, together with the position after it, and
+ * only then published. So wherever this run stops, the next one can finish the batch without the source, and with the
+ * same sequence numbers.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { NodeContext } from '../node-context.js';
@@ -31,7 +32,7 @@ export class SourceRun {
   readonly #publisher: NumberedPublisher;
   #progress: SourceProgress = { skipped: 0, losses: 0, notice: null };
   #inFlight = 0;
-  /** Why the cluster does not take the messages in flight. */
+  /** Why the cluster does not accept the messages in flight. */
   #waitsFor: string | null = null;
 
   constructor(context: NodeContext, source: Source, listener: RunListener) {
@@ -81,7 +82,9 @@ export class SourceRun {
     this.#stopped.abort();
   }
 
-  /** If the position is only out of reach, reading from the beginning would repeat everything that the queue holds. */
+  /**
+   * Throws if a checkpoint may exist on failed nodes, because reading from the beginning would repeat the whole queue.
+   */
   #checkIsNew(): void {
     const { nodes, copies } = this.#context.core.cluster();
     const failed = nodes.filter(({ state }) => state === 'failed').length;

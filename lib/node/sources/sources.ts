@@ -12,7 +12,7 @@ import { type RunListener, SourceRun } from './run.js';
 import type { SourceList, SourceStatus } from './status.js';
 
 const OWNER_CHECK_MS = 50;
-/** The next run waits this long, so that two nodes that both take themselves for the owner can agree meanwhile. */
+/** The delay before the next run, so that two nodes that both consider themselves the owner have time to agree. */
 const RESTART_DELAY_MS = 500;
 
 /** Emits a warning, unless one with the same key was emitted a moment ago. */
@@ -38,7 +38,7 @@ export class Sources implements SourceList {
     this.#supervisors = supervisors;
   }
 
-  /** Call it whenever the node has a new core. */
+  /** Must be called whenever the node has a new core. */
   start(): void {
     this.stop();
     this.#timer = setInterval(() => {

@@ -1,7 +1,7 @@
 /**
  * The files of `--data`. History is in `history-000012.log` and so on: from time to time the node copies all current history
  * to a file with the next number, and then deletes the files with lower numbers. Other files are replaced atomically.
- * A file that could not be read whole is never deleted or replaced, but set aside.
+ * A file that could not be read completely is never deleted or replaced, but set aside.
  */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
@@ -30,7 +30,7 @@ export function journalFile(directory: string, number: number): JournalFile {
 }
 
 /**
- * Call it before anything in the directory is changed, even its lock.
+ * Must be called before anything in the directory is changed, even its lock.
  * @throws NewerFormatError if a later release wrote the directory, or an Error if its history cannot be read
  */
 export function checkFormat(directory: string): void {
@@ -70,9 +70,7 @@ function isNameTaken(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }
 
-/**
- * Writes a file, or the list of files of a directory, to the disk. Only after both does a new file survive a power failure.
- */
+/** Calls fsync on a file or a directory. A new file only survives a power failure once both have been synced. */
 export async function syncToDisk(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {

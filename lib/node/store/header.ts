@@ -1,6 +1,6 @@
 /**
- * The first record of a history file or a backup: JSON that says whose history follows, and in which format. It also stands
- * for the other files of its directory. CONTRIBUTING.md lists the formats.
+ * The first record of a history file or a backup: JSON that says whose history follows, and in which format. That
+ * format also applies to the other files in its directory. CONTRIBUTING.md lists the formats.
  */
 import { VERSION } from '../version.js';
 
@@ -14,7 +14,10 @@ export interface JournalScope {
 }
 
 export interface Header extends JournalScope {
-  /** The format of the records. Null up to 1.0.0-rc.1, where it is 1 or 2, and only the records themselves tell which. */
+  /**
+   * The format of the records. Null in files of releases up to 1.0.0-rc.1, where only each record tells whether it is 1
+   * or 2.
+   */
   readonly records: number | null;
 }
 

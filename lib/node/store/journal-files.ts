@@ -72,7 +72,10 @@ export class JournalFiles implements JournalPort {
   #damagedPlaces = 0;
   /** Files that could not be read whole. When history has been copied to a new file, they are set aside instead of deleted. */
   readonly #damagedFiles = new Set<string>();
-  /** Files that this process has found at its start or written. One that is copied in later stays for the next start. */
+  /**
+   * The files that this process found at its start, or has written. A file that is copied in later is left for the next
+   * start.
+   */
   readonly #knownFiles: Set<string>;
 
   /** @throws OptionError if the directory is not accessible, in use, or belongs to another cluster or a later release */
@@ -120,7 +123,7 @@ export class JournalFiles implements JournalPort {
     this.#timer.unref();
   }
 
-  /** All records, the oldest file first. Warns of a damaged record, and skips the rest of its file. */
+  /** All records, the oldest file first. Warns about a damaged record, and skips the rest of its file. */
   *records(): Generator<Uint8Array> {
     this.#damagedPlaces = 0;
     const converter = new Format1Converter();
@@ -229,7 +232,7 @@ export class JournalFiles implements JournalPort {
   }
 
   async #sync(file: OpenFile): Promise<void> {
-    // never again after a failed fsync: the next one may succeed although data was lost
+    // never sync again after a failed fsync, because the next one may succeed although data was lost
     if (this.#failure !== null || !file.needsSync) return;
     const startedAt = performance.now();
     file.needsSync = false;

@@ -14,13 +14,16 @@ import type { LogId, NodeId } from '../../wire/ids.js';
 import { PartWriter, type Removed, type RemovedUpTo, type Run } from '../../wire/push.js';
 
 const FIRST_BYTE = 1;
-/** No name or id was longer. */
+/** No name or id in format 1 is longer. */
 const TEXT_BYTES_MAX = 255;
 
 const PART = { run: 1, removed: 2 } as const;
 const PART_MASK = 15;
 const HAS_WRITER = 16;
-/** On a run without entries: it only says that a node has forgotten channels or the log. Format 2 does not store that. */
+/**
+ * Marks a run without entries that only says that a node has forgotten channels or the log. Format 2 does not store
+ * that.
+ */
 const IS_FORGOTTEN = 32;
 
 const SAME_CHANNEL = 1;
@@ -30,7 +33,9 @@ const DATA_IS_BYTES = 8;
 const S_IS_NEXT = 32;
 const PREVIOUS_IS_LAST = 64;
 
-/** Entries of one millisecond begin in the first half of its stamps, so that they can count on into the second. */
+/**
+ * Entries start in the first half of their millisecond's stamps, which leaves room to count up into the second half.
+ */
 const FIRST_STAMPS = STAMPS_PER_MS / 2;
 
 interface OldEntry extends NewMessage {
@@ -94,9 +99,9 @@ export class Format1Converter {
   }
 
   /**
-   * Format 1 has only milliseconds, and stamps now decide the order. Each node converts its own copy, and all must arrive at
-   * the same stamp although retention has removed more on some, so the fraction comes from `s` instead of from counting.
-   * If a clock went back, the order of the log and of the publisher wins over the time.
+   * Format 1 has only milliseconds, but stamps now decide the order. Each node converts its own copy, and all must
+   * compute the same stamp even if retention has removed more on some. So the fraction comes from `s` instead of from
+   * counting entries. If a clock went back, the order of the log and of the publisher wins over the time.
    */
   #stamp({ channel, publisher, seq, s, time }: OldEntry, stamps: Map<string, number>): number {
     let stamp = Math.max(time * STAMPS_PER_MS + (s % FIRST_STAMPS), (stamps.get(channel) ?? 0) + 1);
@@ -172,7 +177,7 @@ class Format1Reader extends ByteReader {
     const [slot, channel] = [this.uint(), this.text(TEXT_BYTES_MAX)];
     const logs: [LogId, number][] = [];
     for (let i = this.uint(); i > 0; i--) logs.push([this.logId(), this.uint()]);
-    // format 1 has no stamps of removed messages; one that is too late hides no message as a duplicate
+    // format 1 has no stamps of removed messages, so use a late one, which cannot make a message look like a duplicate
     const stamp = (writtenAt + 1) * STAMPS_PER_MS;
     const producers: RemovedUpTo[] = [];
     for (let i = this.uint(); i > 0; i--)

@@ -1,7 +1,7 @@
 /**
- * Makes sure that only one process uses a directory. Each process first listens on a socket of its own there, and then looks for
- * others. So if two start at the same time, at least one of them finds the other. The lock ends with the process, however that
- * ends, and the next process deletes the file of the socket.
+ * Makes sure that only one process uses a directory. Each process first listens on a socket of its own there, and then
+ * looks for others. So if two start at the same time, at least one of them finds the other. The lock ends with the
+ * process, even in a crash, and the next process deletes the socket file.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -11,7 +11,9 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Systems cut or refuse longer paths of sockets (unix(7): 108 bytes with the final zero, others 104). */
+/**
+ * Systems truncate or refuse longer socket paths (Linux: 108 bytes including the final zero, see unix(7); others: 104).
+ */
 const PATH_BYTES_MAX = 100;
 /** Two processes that start at the same time may both find the other one and give up, so each tries again after a random time. */
 const TRIES_MAX = 4;
@@ -72,7 +74,9 @@ function listen(server: Server, path: string): Promise<void> {
   });
 }
 
-/** Also deletes the sockets of ended processes. */
+/**
+ * Whether another process listens on a socket with this prefix. Also deletes the sockets of processes that have ended.
+ */
 async function isUsedByOther(prefix: string, own: string): Promise<boolean> {
   for (const entry of await readdir(dirname(prefix), { withFileTypes: true })) {
     const path = join(dirname(prefix), entry.name);

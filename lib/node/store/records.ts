@@ -68,8 +68,8 @@ export async function* replaceHeader(
 }
 
 /**
- * Every record after the header, in today's format, each with its own copy of the bytes. Ends where the file is torn or damaged.
- * All files of a directory share one `converter`.
+ * Every record after the header, in the current format, each with its own copy of the bytes. Ends where the file is
+ * torn or damaged. All files of a directory must share one `converter`.
  */
 export function* recordsOf(
   path: string,
