@@ -1,7 +1,7 @@
 /** `halod/react`: hooks for channels. Components that show the same channel share its subscription and its messages. */
 'use client';
 
-// by the package's name, so that the bundler chooses the entry for the platform
+// imported by the package's name, so that the bundler chooses the entry for the platform
 import { connect } from 'halod/client';
 import {
   createContext,

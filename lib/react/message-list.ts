@@ -1,10 +1,10 @@
-/** Stored messages in their order, with an index by id, so that a change does not look into every message. */
+/** Stored messages in their order, with an index by id, so that a change need not compare the id of every message. */
 import { withEdit } from '../client/edits.js';
 import type { Message } from '../client/index.js';
 
 export class MessageList {
   #messages: Message[] = [];
-  /** Ids are unique only for each user. */
+  /** A list for each id, because ids are unique only per user. */
   readonly #byId = new Map<string, Message[]>();
 
   get messages(): readonly Message[] {
@@ -38,7 +38,7 @@ export class MessageList {
     this.#byId.delete(id);
   }
 
-  /** Removes the oldest messages above this number. Returns whether there were any. */
+  /** Removes the oldest messages until at most `length` remain. Returns whether it removed any. */
   trim(length: number): boolean {
     const removed = this.#messages.splice(0, this.#messages.length - length);
     for (const message of removed) {

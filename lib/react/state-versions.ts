@@ -1,6 +1,7 @@
 /**
- * Gives components a map that never changes, and a new one after each change, without copying all keys each time. Versions of a
- * large state share one copy and the list of changes since, and each sees the changes up to its own.
+ * Gives components an immutable map, and a new one after each change, without copying all keys each time. The versions
+ * of a large state share one base copy and the list of later changes, and each version sees only the changes up to its
+ * own.
  */
 
 /** Up to this size a copy costs less than a render. */
@@ -12,7 +13,7 @@ interface Change {
   readonly key: string;
   /** undefined if the key was removed. */
   readonly value: unknown;
-  /** Its place in the list. */
+  /** Its index in the list of changes. */
   readonly index: number;
   /** The change of the same key before this one. */
   readonly earlier: Change | undefined;
@@ -30,7 +31,7 @@ export class StateVersions {
   /** `key` is undefined if any key may have changed. */
   onChange(key: string | undefined): void {
     const shared = this.#shared;
-    // one copy for as many changes as there are keys is a constant cost for each change
+    // make a new copy after as many changes as there are keys, so that the amortized cost of a change is constant
     if (!shared || key === undefined || shared.changes.length > shared.base.size) this.#shared = undefined;
     else {
       const { changes, newest } = shared;
@@ -65,7 +66,10 @@ export class StateVersions {
   }
 }
 
-/** All other members of a map go through every key anyway, so the first use of one makes the copy. */
+/**
+ * A map that answers `size`, `get` and `has` directly. Its other methods visit every key anyway, so they make the copy
+ * on first use.
+ */
 function lazyMap(quick: Pick<Values, 'size' | 'get' | 'has'>, copy: () => Values): Values {
   let values: Values | undefined;
   return new Proxy(new Map(), {

@@ -1,4 +1,7 @@
-/** What components show of a channel, as a store for `useSyncExternalStore`. It has a subscription while one of them is mounted. */
+/**
+ * What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of them is
+ * mounted.
+ */
 import type { Client, Subscription } from '../client/index.js';
 
 export interface ViewStatus {
@@ -65,7 +68,7 @@ export abstract class View<Shown extends ViewStatus> {
     const client = this.source.client();
     const subscription = this.subscribe(this.#position);
     this.#subscription = subscription;
-    // `<Activity>` shows a component again with the view that it had
+    // `<Activity>` can show a component again, which then still has its previous view
     if (this.#shown) {
       const { error: _, ...shown } = this.#shown;
       this.#shown = shown as Shown;
@@ -93,5 +96,8 @@ export abstract class View<Shown extends ViewStatus> {
   }
 }
 
-/** A listener for messages that a hook does not need, which would otherwise wait for the first one. */
+/**
+ * A listener for events that a hook does not need. Without one, the subscription would buffer them for its first
+ * listener.
+ */
 export function ignore(): void {}

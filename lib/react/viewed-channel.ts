@@ -52,9 +52,15 @@ export class ViewedChannel extends View<ChannelView> {
   readonly #stored = new MessageList();
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
-  /** Ids of own messages that are in `#stored` by their result. When one arrives, it moves to its true place. */
+  /**
+   * Ids of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
+   * on arrival.
+   */
   readonly #unplaced = new Set<string>();
-  /** Where `loadOlder` continues. Its last page may have begun with messages that are not shown. */
+  /**
+   * Where `loadOlder` continues. This may be before the first shown message, because a page can begin with ones that
+   * are not shown.
+   */
   #olderThan: string | undefined;
   /** Edits that have arrived during `loadOlder`, which its page may lack. */
   #recentEdits: Message[] = [];
@@ -81,9 +87,9 @@ export class ViewedChannel extends View<ChannelView> {
   async #publish(data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
     const client = this.source.client();
     const { id = randomId(), keep, key, replaces, end, echo } = options;
-    const isListed = keep !== false && echo !== false && !key && !replaces && !end;
+    const belongsInList = keep !== false && echo !== false && !key && !replaces && !end;
     const isShown = options.id !== undefined && (this.#pending.has(id) || this.#stored.has(id));
-    if (!isListed || isShown) return client.publish(this.source.channel, data, options);
+    if (!belongsInList || isShown) return client.publish(this.source.channel, data, options);
     const { user } = client;
     const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
     this.#pending.set(id, { ...message, pending: true });
@@ -152,7 +158,7 @@ export class ViewedChannel extends View<ChannelView> {
   }
 }
 
-/** It has to be unique, but need not be secret, and React Native has no `crypto`. */
+/** The id has to be unique, but need not be secret, and React Native has no `crypto`. */
 function randomId(): string {
   return Math.random().toString(36).slice(2) + Date.now();
 }

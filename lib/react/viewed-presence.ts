@@ -1,10 +1,10 @@
-/** What one `usePresence` knows of the readers of its channel, and what it shows them of this user. */
+/** The readers of one `usePresence` hook's channel, and the state that the hook shows them for this user. */
 import type { Client, Presence, PresenceState, Subscription } from '../client/index.js';
 import { ignore } from './view.js';
 
 const NO_READERS: Presence = { users: [], count: 0, members: [], anonymous: 0 };
 
-/** The hooks that are mounted, with the last one to have changed its state at the end. */
+/** The mounted hooks, in the order in which they last changed their state. */
 const mounted = new Set<ViewedPresence>();
 
 export class ViewedPresence {
@@ -40,7 +40,7 @@ export class ViewedPresence {
     };
   };
 
-  /** Replaces the fields of this hook. One that it no longer sets gets the value that another hook has for it, or is removed. */
+  /** Replaces this hook's fields. A field that it no longer sets gets another hook's value, or is removed. */
   show(state: PresenceState): void {
     const others = [...mounted].filter(
       (other) => other !== this && other.#channel === this.#channel && other.#client() === this.#client(),

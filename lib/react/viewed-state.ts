@@ -15,12 +15,12 @@ export class ViewedState extends View<StateView> {
   readonly initial: StateView = {
     state: new Map(),
     status: 'connecting',
-    // without a key it would be an ordinary message, but an empty one is refused
+    // a missing key would make this an ordinary message, so use an empty one, which is refused
     set: (key, value, options) =>
       this.source.client().publish(this.source.channel, value, { ...options, key: key ?? '' }),
     remove: (key) => this.initial.set(key, null),
   };
-  /** undefined until the subscription knows them. */
+  /** Undefined until the subscription has loaded the state. */
   #versions: StateVersions | undefined;
 
   protected subscribe(): Subscription {
