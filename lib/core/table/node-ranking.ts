@@ -29,11 +29,9 @@ export function* baseOrders(problem: AssignmentProblem, { owners, prices }: Assi
         const value = node === owners[slot] ? Number.NEGATIVE_INFINITY : costs[slot * stride + i]! + prices[node]!;
         // insertion sort: the owner first, then by cost + price, then by index
         let at = i;
-        for (
-          ;
-          at > 0 && (values[at - 1]! > value || (values[at - 1] === value && base[start + at - 1]! > node));
-          at--
-        ) {
+        for (; at > 0; at--) {
+          const isAfterNode = values[at - 1]! > value || (values[at - 1] === value && base[start + at - 1]! > node);
+          if (!isAfterNode) break;
           values[at] = values[at - 1]!;
           base[start + at] = base[start + at - 1]!;
         }
