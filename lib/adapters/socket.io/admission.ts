@@ -29,8 +29,9 @@ export class Admission {
 
   opened(): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#waiting === null) resolve();
-      else if (this.#waiting.push(resolve) === 1) setTimeout(() => this.open(), WAIT_MS_MAX).unref();
+      if (this.#waiting === null) return resolve();
+      if (this.#waiting.length === 0) setTimeout(() => this.open(), WAIT_MS_MAX).unref();
+      this.#waiting.push(resolve);
     });
   }
 
