@@ -26,8 +26,7 @@ export async function positionNow(node: Node, channel: string): Promise<string> 
       if (tick === undefined) return 'now';
       return await positionAt(node, channel, tick.time - Math.ceil(performance.now() - calledAt));
     } catch (error) {
-      // `starting` is not a failure while the node joins: the call gives up after ten seconds, but seeds may take much
-      // longer
+      // `starting` is not a failure while the node joins: the call gives up after ten seconds, but seeds may take much longer
       if ((error as HalodError).code !== 'starting' || !isJoining(node)) failures++;
     }
   }

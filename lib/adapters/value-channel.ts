@@ -282,8 +282,7 @@ export function hasLoneSurrogate(text: string): boolean {
 const packrWithoutToJson = new Packr({ useToJSON: false });
 
 /**
- * `pack` calls a value's `toJSON`, and throws if a client sent a `toJSON` that is not a function. Such a field is
- * packed as data.
+ * `pack` calls a value's `toJSON`, and throws if a client sent a `toJSON` that is not a function. Such a field is packed as data.
  */
 export function encode(value: unknown): Uint8Array {
   try {

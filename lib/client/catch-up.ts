@@ -30,10 +30,7 @@ export class CatchUp {
   /** Ends the subscription after the last message. Set if the channel ended before the history was read. */
   #onCaughtUp: (() => void) | undefined;
 
-  /**
-   * The subscription must already have its own reader. `firstPage`: the history after `after`, if it was already
-   * requested.
-   */
+  /** The subscription must already have its own reader. `firstPage`: the history after `after`, if it was already requested. */
   constructor(
     subscription: Subscription,
     calls: ClientCalls,
@@ -50,8 +47,7 @@ export class CatchUp {
   }
 
   /**
-   * The subscription's iterators have too many unread messages. Later ones are read from the history once there is room
-   * again.
+   * The subscription's iterators have too many unread messages. Later ones are read from the history once there is room again.
    */
   fallBehind(): void {
     if (this.#deferred === undefined) void this.#readHistory(this.#reader.resumeAfter);
@@ -166,8 +162,7 @@ export class CatchUp {
   #deliverIfNew(message: WireMessage): void {
     let result = this.#reader.check(message);
     if (result === 'hole') {
-      // a hole is expected here: the gap was already reported, or the history begins here, or it omits a deleted
-      // message
+      // a hole is expected here: the gap was already reported, or the history begins here, or it omits a deleted message
       this.#reader.allowJumps();
       result = this.#reader.check(message);
     }

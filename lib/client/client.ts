@@ -72,15 +72,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #unechoed = new Map<string, true>();
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
-  /**
-   * Messages of the user's own channel that the application asked to resume, buffered until it adds a `message`
-   * listener.
-   */
+  /** Messages of the user's own channel that the application asked to resume, buffered until it adds a `message` listener. */
   #unheard: WireMessage<T>[] | undefined;
-  /**
-   * The `message` listeners have a position in the user's own channel, which a subscription to that channel must not
-   * move.
-   */
+  /** The `message` listeners have a position in the user's own channel, which a subscription to that channel must not move. */
   #hasOwnPosition: boolean;
 
   constructor(platform: Platform, urls: string | readonly string[], options: ClientOptions = {}) {
@@ -143,9 +137,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.#core.state;
   }
 
-  /**
-   * The user of this client; undefined if it is anonymous, or if the node has not yet said which user the token names.
-   */
+  /** The user of this client; undefined if it is anonymous, or if the node has not yet said which user the token names. */
   get user(): string | undefined {
     return this.#core.readers.own?.channel.slice(1);
   }

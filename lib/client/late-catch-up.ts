@@ -37,10 +37,7 @@ export class LateCatchUp {
     return this.#catchUp?.isActive ?? this.#isResumed;
   }
 
-  /**
-   * Queues one more message than a `CatchUp` can defer, so that it notices the overflow and reads the rest from the
-   * history.
-   */
+  /** Queues one more message than a `CatchUp` can defer, so that it notices the overflow and reads the rest from the history. */
   call(act: (catchUp: CatchUp) => void, isMessage?: boolean): void {
     if (this.#catchUp) act(this.#catchUp);
     else if (!isMessage || this.#messages++ <= CLIENT_LIMITS.deferredMax) this.#waiting.push(act);

@@ -76,10 +76,7 @@ export interface PublishOptions {
   readonly key?: string | undefined;
   /** With `key`: the key is removed when this user no longer reads the channel. */
   readonly while?: 'connected' | undefined;
-  /**
-   * With `key`: fail with `exists` if the key has a value. In a partition both sides may succeed, so this is not a
-   * lock.
-   */
+  /** With `key`: fail with `exists` if the key has a value. In a partition both sides may succeed, so this is not a lock. */
   readonly ifAbsent?: boolean | undefined;
   /** The id of an earlier message of this user. The data replaces its data, and readers get the event `edited`. */
   readonly replaces?: string | undefined;

@@ -14,10 +14,7 @@ import type { TransportSelector } from './transports/transport-selector.js';
 /** One day. Nodes cap the age at this, and refuse one with more than nine digits. */
 const AGE_MS_MAX = 86_400_000;
 
-/**
- * Measures the time since a client's creation. Nodes refuse the client if the app has disconnected its user in that
- * time.
- */
+/** Measures the time since a client's creation. Nodes refuse the client if the app has disconnected its user in that time. */
 export function startAgeClock(): () => number {
   const startedAt = performance.now();
   return () => Math.min(AGE_MS_MAX, Math.round(performance.now() - startedAt));

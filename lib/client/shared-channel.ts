@@ -38,9 +38,7 @@ export class SharedChannel implements SubscriptionParent {
     return [...this.#subscriptions.values()].every((catchUp) => catchUp?.isActive !== false);
   }
 
-  /**
-   * The first subscription starts where the client's reader does. A later or an independent one may start elsewhere.
-   */
+  /** The first subscription starts where the client's reader does. A later or an independent one may start elsewhere. */
   subscribe(after: After | undefined, isIndependent = false, wantsState = false): Subscription {
     const values = wantsState ? this.#values : undefined;
     const subscription = new Subscription(this.channel, this, this.#calls, this.#reader, values);
@@ -66,8 +64,7 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   /**
-   * Loads the state, and its code on demand. The reader must already be active, or it would miss messages that follow
-   * the state.
+   * Loads the state, and its code on demand. The reader must already be active, or it would miss messages that follow the state.
    */
   #provideState(): void {
     const isWanted = (): boolean => this.#withState.some(({ closed }) => !closed);
@@ -160,8 +157,7 @@ export class SharedChannel implements SubscriptionParent {
   }
 
   /**
-   * For `exportState`: exports the subscription that is furthest behind. One without a consumer only counts if there is
-   * no other.
+   * For `exportState`: exports the subscription that is furthest behind. One without a consumer only counts if there is no other.
    */
   export(): ExportedChannel {
     return [...this.#subscriptions.keys()].reduce((a, b) => (b.lag > a.lag ? b : a)).export();

@@ -65,10 +65,7 @@ export function overWebSocket(ports: LinkPorts): Link {
   };
 }
 
-/**
- * Sends one packet at a time, and polls in parallel. Polls pass every proxy, so this is also used for the transport
- * `sse`.
- */
+/** Sends one packet at a time, and polls in parallel. Polls pass every proxy, so this is also used for the transport `sse`. */
 export function overHttp(ports: LinkPorts): Link {
   const headers = {
     'content-type': 'application/octet-stream',

@@ -33,10 +33,7 @@ interface ResumerPorts {
 
 /** A link that has not answered within this time after a heartbeat is replaced. */
 const HEARTBEAT_MS = 10_000;
-/**
- * How long a link may take to reach a node, multiplied by the number of the round, because the network may just be
- * slow.
- */
+/** How long a link may take to reach a node, multiplied by the number of the round, because the network may just be slow. */
 const CONNECT_MS = 3_000;
 /** How many times every route is tried before a socket that was never open fails. */
 const OPEN_ROUNDS = 3;
@@ -153,8 +150,7 @@ export class SocketResumer {
     if (this.#routes.length === 0) {
       const names = options.transports ?? platform.transports;
       const kinds = [...new Set(names.map((name) => (name === 'websocket' ? overWebSocket : overHttp)))];
-      // a random start spreads the sockets over the nodes; the client's own URL comes last, because it may be an
-      // unlisted node
+      // a random start spreads the sockets over the nodes; the client's own URL comes last, because it may be an unlisted node
       const start = Math.floor(Math.random() * urls.length);
       const known = new Set([this.#url, ...urls.slice(start), ...urls, (client.state as { url?: string }).url]);
       this.#routes = [...known].flatMap((url) => (url ? kinds.map((kind): [string, typeof kind] => [url, kind]) : []));

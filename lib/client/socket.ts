@@ -27,10 +27,7 @@ export interface ByteSocket extends EventTarget {
   onmessage: ((event: ByteSocketEvents['message']) => unknown) | null;
   onerror: ((event: ByteSocketEvents['error']) => unknown) | null;
   onclose: ((event: ByteSocketEvents['close']) => unknown) | null;
-  /**
-   * The bytes from the service, which is paused while they are not read. The stream errors unless the socket closes
-   * cleanly.
-   */
+  /** The bytes from the service, which is paused while they are not read. The stream errors unless the socket closes cleanly. */
   readonly readable: ReadableStream<Uint8Array>;
   /** Writes wait while the service does not read. Closing it ends only this direction. */
   readonly writable: WritableStream<Uint8Array | ArrayBuffer | string>;

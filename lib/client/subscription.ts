@@ -96,10 +96,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   readonly state: ReadonlyMap<string, unknown>;
   readonly #parent: SubscriptionParent;
   readonly #calls: ClientCalls;
-  /**
-   * Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to
-   * catch up.
-   */
+  /** Tracks which messages this subscription has. All subscriptions to a channel share one, except those that had to catch up. */
   reader: ChannelReader;
   /** For the React hooks, during the event `state`: the one key that has changed, or undefined if any may have. */
   changedKey: string | undefined;
@@ -108,9 +105,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   readonly #backlogs = new Set<Backlog<T>>();
   /** Messages that arrive while there is neither a listener nor an iterator. */
   #unclaimed: Backlog<T> | undefined;
-  /**
-   * Messages and gaps that arrive before the state is loaded; undefined from then on, and without the option `state`.
-   */
+  /** Messages and gaps that arrive before the state is loaded; undefined from then on, and without the option `state`. */
   #held: Backlog<T> | undefined;
   /** By id and user: the newest version of each recently edited message. */
   readonly #versions = new Map<string, string>();
@@ -169,10 +164,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     return this.#calls.client.publish(this.channel, data, options);
   }
 
-  /**
-   * Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise
-   * resolves.
-   */
+  /** Sets a key of the channel's state. `state` changes when the message arrives, which may be after the promise resolves. */
   set(key: string, value: unknown, options?: KeyOptions): Promise<PublishedResult> {
     // a missing key would make this an ordinary message, so use an empty one, which is refused
     return this.publish(value as T, { ...options, key: key ?? '' });

@@ -1,7 +1,6 @@
 /**
- * Gives components an immutable map, and a new one after each change, without copying all keys each time. The versions
- * of a large state share one base copy and the list of later changes, and each version sees only the changes up to its
- * own.
+ * Gives components an immutable map, and a new one after each change, without copying all keys each time. The versions of a large
+ * state share one base copy and the list of later changes, and each version sees only the changes up to its own.
  */
 
 /** Up to this size a copy costs less than a render. */

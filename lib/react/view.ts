@@ -1,7 +1,4 @@
-/**
- * What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of them is
- * mounted.
- */
+/** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of them is mounted. */
 import type { Client, Subscription } from '../client/index.js';
 
 export interface ViewStatus {
@@ -96,8 +93,5 @@ export abstract class View<Shown extends ViewStatus> {
   }
 }
 
-/**
- * A listener for events that a hook does not need. Without one, the subscription would buffer them for its first
- * listener.
- */
+/** A listener for events that a hook does not need. Without one, the subscription would buffer them for its first listener. */
 export function ignore(): void {}

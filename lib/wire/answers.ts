@@ -15,8 +15,7 @@ import { LIMITS } from './limits.js';
 const REFUSAL_BYTES_MAX = 4_096;
 
 /**
- * Sent in place of `deleted`, because nodes of 1.0.0-rc.1 close the link on an unknown code. Owners never use `bad-id`
- * otherwise.
+ * Sent in place of `deleted`, because nodes of 1.0.0-rc.1 close the link on an unknown code. Owners never use `bad-id` otherwise.
  */
 const DELETED_BETWEEN_NODES = 'bad-id';
 

@@ -9,8 +9,7 @@ export function encodeBase64(bytes: Uint8Array): string {
 }
 
 /**
- * Strict decoding of what clients send: `atob` alone would accept white space and non-strings. @throws HalodError
- * `bad-request`
+ * Strict decoding of what clients send: `atob` alone would accept white space and non-strings. @throws HalodError `bad-request`
  */
 export function decodeStrictBase64(value: unknown): Uint8Array {
   if (typeof value === 'string' && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return decodeBase64(value);

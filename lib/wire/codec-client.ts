@@ -52,9 +52,7 @@ export function readFrame(value: unknown, dataOf: DataOf, handler: MessageHandle
   for (const element of value) readMessage(element, dataOf, handler);
 }
 
-/**
- * Expands a message with `channels` into one item per channel. @throws HalodError if the message itself is not valid
- */
+/** Expands a message with `channels` into one item per channel. @throws HalodError if the message itself is not valid */
 function toEachChannel({ channels, ...message }: Fields, checkFields: CheckFields): PublishCall {
   if (!Array.isArray(channels) || (message['channel'] ?? message['messages'] ?? message['seq']) !== undefined)
     throw new HalodError('bad-request', 'channels is a list of names, and goes without channel, messages and seq');
@@ -77,8 +75,7 @@ export function readPublishBody(text: string, checkNames: CheckNames = checkForT
     const fields = value['channel'] === undefined ? [...ITEM_FIELDS, 'messages'] : ITEM_FIELDS;
     return { single: true, items: [tryItem(value, jsonDataOf, (names) => checkNames('field', names, fields))] };
   }
-  // refuse these at the top level, because ignoring them would store the messages differently than their sender
-  // intended
+  // refuse these at the top level, because ignoring them would store the messages differently than their sender intended
   const misplaced = ['as', 'keep', 'end', ...KEY_FIELDS].find((name) => value[name] !== undefined);
   if (misplaced !== undefined) throw new HalodError('bad-request', `${misplaced} belongs into each of the messages`);
   const messages = checkMessages(value['messages']);
@@ -254,9 +251,7 @@ function hasUser({ user }: Entry): boolean {
   return user !== '' && user !== ANONYMOUS;
 }
 
-/**
- * Escapes a text for JSON. For a short text that needs no escapes, this takes a third of the time of JSON.stringify.
- */
+/** Escapes a text for JSON. For a short text that needs no escapes, this takes a third of the time of JSON.stringify. */
 function escaped(text: string): string {
   return UNESCAPED.test(text) ? text : JSON.stringify(text).slice(1, -1);
 }

@@ -61,10 +61,7 @@ export interface EntryPlace {
 
 export const NO_PLACE: EntryPlace = { slot: 0, log: '--------' as LogId, s: 0, previous: 0, stamp: 0, isFirst: false };
 
-/**
- * New entries are written consecutively into shared buffers of this size, unless they may need more than a quarter of
- * one.
- */
+/** New entries are written consecutively into shared buffers of this size, unless they may need more than a quarter of one. */
 const POOL_BYTES = 32 * 1024;
 let pool = Buffer.alloc(0);
 let poolAt = 0;

@@ -27,8 +27,7 @@ export const S_AT = 11;
 const STAMP_CHARS = 11;
 
 /**
- * Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage
- * collector.
+ * Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage collector.
  */
 export interface EntryBytes {
   readonly buffer: Buffer;
@@ -91,10 +90,7 @@ export function versionAfter(version: string, time: number): string {
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }
 
-/**
- * Copies the entry as a `kept` part (push.ts). With `erasedLength`, the copy is marked as erased and cut to that
- * length.
- */
+/** Copies the entry as a `kept` part (push.ts). With `erasedLength`, the copy is marked as erased and cut to that length. */
 export function keptCopyOf(entry: EntryBytes, erasedLength?: number): Buffer {
   // an unpooled buffer, because a small slice of a shared buffer would keep all of it alive
   const copy = Buffer.allocUnsafeSlow(erasedLength ?? lengthOf(entry));

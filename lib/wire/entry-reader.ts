@@ -32,8 +32,7 @@ import { isLongerThan } from './names.js';
 import { TAGGED_FIELDS, type TaggedFields } from './tagged-fields.js';
 
 /**
- * Flags that a forwarded entry must not have. That includes the bit of `PART.run`, with which it would not be an entry
- * at all.
+ * Flags that a forwarded entry must not have. That includes the bit of `PART.run`, with which it would not be an entry at all.
  */
 const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
 
@@ -151,8 +150,7 @@ export class EntryReader implements EntryBytes {
   }
 
   /**
-   * The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot
-   * undo an edit.
+   * The id whose deletion also deletes this entry. An edit is only deleted with its message, because readers cannot undo an edit.
    */
   get deletedAs(): string {
     const { tagged } = this;

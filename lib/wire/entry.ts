@@ -44,10 +44,7 @@ export interface Entry extends NewMessage, EntryBytes {
   readonly others: string;
 }
 
-/**
- * A copy that shares no memory with the frame or history that the entry came from. `buffer` replaces the copy of its
- * bytes.
- */
+/** A copy that shares no memory with the frame or history that the entry came from. `buffer` replaces the copy of its bytes. */
 export function copyOf(entry: Entry, buffer: Buffer = Buffer.from(viewOf(entry))): Entry {
   const data = typeof entry.data === 'string' ? Buffer.from(entry.data).toString() : new Uint8Array(entry.data);
   return { ...entry, buffer, start: 0, data };
@@ -78,10 +75,7 @@ export function withoutData(entry: Entry): Entry {
   return { ...entry, data: 'null', kind: isEnd(entry.kind) ? entry.kind : 'erased' };
 }
 
-/**
- * The id that a deletion deletes, or null for all messages; undefined if the message is not a deletion, or is
- * malformed.
- */
+/** The id that a deletion deletes, or null for all messages; undefined if the message is not a deletion, or is malformed. */
 export function idToDelete({ kind, data }: Pick<NewMessage, 'kind' | 'data'>): string | null | undefined {
   try {
     const id: unknown = kind === 'deletion' ? JSON.parse(data as string) : undefined;

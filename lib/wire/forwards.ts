@@ -49,8 +49,7 @@ export class ForwardsReader extends ByteReader {
   #req = 0;
 
   /**
-   * Returns null at the end. The entry's content is checked later, by `readForwarded`. @throws Error if the bytes are
-   * malformed
+   * Returns null at the end. The entry's content is checked later, by `readForwarded`. @throws Error if the bytes are malformed
    */
   next(): Forward | null {
     if (this.atEnd) return null;

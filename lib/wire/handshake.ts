@@ -25,9 +25,7 @@ const MAGIC = new TextEncoder().encode('halod peer 2\n');
 const ANY_MAGIC = /^halod peer (\d{1,4})\n/;
 const RELEASE = /^\d+\.\d+\.\d+[\w.+-]*$/;
 const RELEASE_CHARS_MAX = 32;
-/**
- * The text of each refusal because of an incompatible release begins with this, which is how both sides recognise one.
- */
+/** The text of each refusal because of an incompatible release begins with this, which is how both sides recognise one. */
 const OTHER_RELEASE = 'the other node runs ';
 const NONCE_BYTES = 32;
 const KEY_BYTES = 32;
@@ -131,9 +129,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   return bytes;
 }
 
-/**
- * The magic of release 0.1.0, and a fixed nonce that tells later releases that the sender is only probing for 0.1.0.
- */
+/** The magic of release 0.1.0, and a fixed nonce that tells later releases that the sender is only probing for 0.1.0. */
 const PROBE = new TextEncoder().encode(`halod peer 1\n${'is this 0.1.0?'.padEnd(32)}`);
 
 /** A hello in the format of release 0.1.0, whose listener stays silent until it has received one. */

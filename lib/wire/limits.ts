@@ -32,10 +32,7 @@ export const LIMITS = {
   queriesPerSession: 32,
   /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
   jsonValuesMax: 65_536,
-  /**
-   * Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole
-   * frame.
-   */
+  /** Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole frame. */
   msgpackDepthMax: 64,
   msgpackElementsMax: 4_096,
 

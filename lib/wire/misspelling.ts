@@ -1,7 +1,6 @@
 /**
- * Distinguishes a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts,
- * which only suggests a name for one that is refused anyway. It shares no code with that file, so that pages load it
- * only on demand.
+ * Distinguishes a misspelled name from one that a caller has added for its own use. It is stricter than nearest.ts, which only
+ * suggests a name for one that is refused anyway. It shares no code with that file, so that pages load it only on demand.
  */
 
 /** The known name from which `name` differs by case, `_` and `-`, by a typo (two in a long name), or by a missing part. */

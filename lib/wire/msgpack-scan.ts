@@ -5,10 +5,7 @@
 import { HalodError } from './errors.js';
 import { LIMITS } from './limits.js';
 
-/**
- * The number of values still to come at each open level; level 0 is the frame. Scans are synchronous, so they can share
- * it.
- */
+/** The number of values still to come at each open level; level 0 is the frame. Scans are synchronous, so they can share it. */
 const remaining = new Uint32Array(LIMITS.msgpackDepthMax + 1);
 
 /**

@@ -75,8 +75,7 @@ function wellFormed(text: string): string {
 export function msgpackOfJson(json: string): { readonly value: unknown; readonly isExact: boolean } {
   if (!MAY_CHANGE.test(json)) return { value: toMsgpack(JSON.parse(json)), isExact: true };
   let isExact = true;
-  // JSON.parse would round long integers, so pass them as strings, marked with a lone surrogate, which no other string
-  // still has
+  // JSON.parse would round long integers, so pass them as strings, marked with a lone surrogate, which no other string still has
   const marked = replaceTokens(json, (token) => {
     if (token.startsWith('"')) {
       const text = JSON.parse(token) as string;

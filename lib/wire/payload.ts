@@ -47,10 +47,7 @@ export function encodeJson(value: unknown, what: string, bytesMax: number): stri
   return checkSize(text, what, bytesMax);
 }
 
-/**
- * Refuses what JSON.stringify would silently change, such as NaN to null or a Map to {}. A value's `toJSON` is applied
- * first.
- */
+/** Refuses what JSON.stringify would silently change, such as NaN to null or a Map to {}. A value's `toJSON` is applied first. */
 function checkValue(given: unknown, key: string | number, depth: number): void {
   const { toJSON } = (given ?? 0) as { toJSON?: unknown };
   const value: unknown = typeof toJSON === 'function' ? toJSON.call(given, key) : given;

@@ -39,8 +39,7 @@ export function encodeFrame(viewDigest: string, iteration: string, messages: rea
 }
 
 function pack(values: readonly unknown[]): Buffer {
-  // copy the result, so that msgpackr can reuse its buffer: a new one is so large that it needs fresh pages from the
-  // system
+  // copy the result, so that msgpackr can reuse its buffer: a new one is so large that it needs fresh pages from the system
   const bytes = Buffer.from(packr.pack(values, RESET_BUFFER_MODE));
   // after a large frame msgpackr would keep a buffer of four times its size, so give it a small one again
   if (bytes.length > FRAME_BYTES_TARGET) packr.useBuffer(Buffer.allocUnsafe(PACK_BUFFER_BYTES));

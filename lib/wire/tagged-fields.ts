@@ -11,8 +11,7 @@ export const TAGGED_FIELDS = [
   { tag: 4, name: 'ifAbsent', parse: Boolean },
   // only on a message that history shows in its edited form: the time of the edit
   { tag: 5, name: 'edited', parse: Number },
-  // overrides the entry's own version: that of the edit, or `versionAfter` the value that the owner removes, hides or
-  // shows again
+  // overrides the entry's own version: that of the edit, or `versionAfter` the value that the owner removes, hides or shows again
   { tag: 6, name: 'version', parse: String },
   // the owner has republished a value or an edit, and this is the id of the original message
   { tag: 7, name: 'repeats', parse: String },

@@ -1,15 +1,13 @@
 /**
- * The timeouts that depend on each other across nodes, clients and apps: the side that waits must wait longer than the
- * other side may take. test/wire/timeouts.test.ts states how they fit together. A timeout that concerns only one part
- * stays with that part.
+ * The timeouts that depend on each other across nodes, clients and apps: the side that waits must wait longer than the other side
+ * may take. test/wire/timeouts.test.ts states how they fit together. A timeout that concerns only one part stays with that part.
  */
 export const TIMEOUTS = {
   // the app
   /** Time within which the app must answer `authenticate`, `authorize`, `onPublish` or a webhook. */
   appAnswerMs: 10_000,
   /**
-   * A numbered message that has waited this long for the app to be asked about it is answered with `too-many`, and sent
-   * again.
+   * A numbered message that has waited this long for the app to be asked about it is answered with `too-many`, and sent again.
    */
   appTurnMs: 2_000,
   /** A message to a user's own channel is `unreached` if no connection of the user has taken it within this time. */
@@ -24,10 +22,7 @@ export const TIMEOUTS = {
   answerMs: 13_000,
   /** A client or an app tries a publish for this long. */
   publishDeadlineMs: 30_000,
-  /**
-   * After a longer stall a node closes all connections, because a publish that is buffered in one may be past its
-   * deadline.
-   */
+  /** After a longer stall a node closes all connections, because a publish that is buffered in one may be past its deadline. */
   stallMaxMs: 30_000,
   /** Nodes remember an id that an app chose for this long, and at least while its message is in history. */
   idTtlMs: 120_000,
@@ -48,14 +43,9 @@ export const TIMEOUTS = {
   slowAnswerMs: 80_000,
 
   // a connection
-  /**
-   * A client's initial timeout for opening a socket: longer than most handshakes, but short enough for a waiting user.
-   */
+  /** A client's initial timeout for opening a socket: longer than most handshakes, but short enough for a waiting user. */
   openMs: 5_000,
-  /**
-   * If a transport has not opened within this time, the next one is tried in parallel, because the first may just be
-   * slow.
-   */
+  /** If a transport has not opened within this time, the next one is tried in parallel, because the first may just be slow. */
   headStartMs: 3_000,
   /** From an open socket to `connected`. It is long, because nodes keep clients waiting if many connect at once. */
   connectMs: 30_000,
@@ -80,9 +70,7 @@ export const TIMEOUTS = {
   /** How long a node holds a poll while there are no messages, by default and at most. */
   pollWaitMs: 25_000,
   pollWaitMaxMs: 60_000,
-  /**
-   * If reading a poll's missed messages takes longer than this, its user is already marked as present during the read.
-   */
+  /** If reading a poll's missed messages takes longer than this, its user is already marked as present during the read. */
   pollAbsenceMs: 250,
   /** The pause between the polls of a client that may not keep a request open. */
   pollPauseMs: 600,

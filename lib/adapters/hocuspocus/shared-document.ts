@@ -22,10 +22,7 @@ interface DocumentMessage {
 
 /** Hocuspocus does not store changes with the source `redis`, because the server where they were made stores them. */
 const FROM_OTHERS = { source: 'redis' } as const;
-/**
- * Hocuspocus does store changes with the source `local`. Used for updates that a server which is gone may not have
- * stored.
- */
+/** Hocuspocus does store changes with the source `local`. Used for updates that a server which is gone may not have stored. */
 const RECOVERED = { source: 'local' } as const;
 /** How long to wait for another server to store the document, or for this server's own announcement. */
 const WAIT_MS_MAX = 10_000;

@@ -43,8 +43,7 @@ export class NodePublisher implements StreamPublisher {
 
   async publish(channel: string, message: string): Promise<void> {
     const values = new ValueChannel<unknown>(this.#node, channel);
-    // a chunk may end in the middle of an emoji, which only its JSON preserves; subscribers of earlier releases ignore
-    // the JSON
+    // a chunk may end in the middle of an emoji, which only its JSON preserves; subscribers of earlier releases ignore the JSON
     const exact = hasLoneSurrogate(message) ? [{ json: JSON.stringify(message) }] : [];
     await Promise.all([...exact, message].map((value) => values.send(value)));
   }
@@ -59,8 +58,7 @@ export class NodePublisher implements StreamPublisher {
   }
 
   async incr(key: string): Promise<number> {
-    // throws for a finished stream, whose value is not a number; without this early check, repeated calls would fill
-    // its history
+    // throws for a finished stream, whose value is not a number; without this early check, repeated calls would fill its history
     numberOf(await this.#valueAt(key));
     return numberOf(await this.#valueAt(key, await this.#change(key, { add: 1 })));
   }
@@ -69,10 +67,7 @@ export class NodePublisher implements StreamPublisher {
     return (await this.#node.publish(privateName(key), change)).id;
   }
 
-  /**
-   * Retries as `node.publish` does, because the package reads values in timers, where a rejection would end the
-   * process.
-   */
+  /** Retries as `node.publish` does, because the package reads values in timers, where a rejection would end the process. */
   async #changesOf(key: string): Promise<History> {
     for (const giveUpAt = performance.now() + RETRY_FOR_MS; ; await delay(RETRY_DELAY_MS)) {
       try {

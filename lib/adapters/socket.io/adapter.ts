@@ -57,8 +57,7 @@ interface RoomsMessage {
 }
 
 /**
- * A heartbeat that a new server sends straight to all nodes. The servers on those nodes answer with one that has
- * `isNew: false`.
+ * A heartbeat that a new server sends straight to all nodes. The servers on those nodes answer with one that has `isNew: false`.
  */
 interface Introduction {
   readonly uid: string;
@@ -96,10 +95,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
   });
   /** Stores the sessions of clients for connection state recovery; null without it. */
   readonly #sessions: SavedSessions | null;
-  /**
-   * The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only
-   * once.
-   */
+  /** The pending save for each socket whose rooms changed in this turn of the event loop, so that each is saved only once. */
   readonly #unsaved = new Map<string, Promise<void>>();
   /** The events that arrive while a client reconnects, by socket id. */
   readonly #buffers = new Map<string, ReconnectBuffer<Received<Broadcast>>>();
@@ -136,10 +132,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     for (const send of waiting) send();
   }
 
-  /**
-   * Bypasses the channel's owner, because the stored `INITIAL_HEARTBEAT` may be delayed: channels move when a node
-   * joins.
-   */
+  /** Bypasses the channel's owner, because the stored `INITIAL_HEARTBEAT` may be delayed: channels move when a node joins. */
   #introduce(nodes: Iterable<string>, isNew: boolean): void {
     this.#channel.sendToNodes({ uid: this.uid, nsp: this.nsp.name, type: MessageType.HEARTBEAT, isNew }, nodes);
   }
@@ -181,10 +174,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     }
   }
 
-  /**
-   * Waits until the other servers are known. `fetchSockets` and broadcasts with acknowledgements call this, so they
-   * wait too.
-   */
+  /** Waits until the other servers are known. `fetchSockets` and broadcasts with acknowledgements call this, so they wait too. */
   override async serverCount(): Promise<number> {
     await this.#servers.known;
     return super.serverCount();
@@ -291,9 +281,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
     this.#buffers.delete(id);
   }
 
-  /**
-   * With state recovery, `await socket.leave(room)` resolves once a recovered session can no longer contain the room.
-   */
+  /** With state recovery, `await socket.leave(room)` resolves once a recovered session can no longer contain the room. */
   override del(id: string, room: string): Promise<void> | void {
     super.del(id, room);
     return this.#saveSession(id);
@@ -364,10 +352,7 @@ export class HalodAdapter extends ClusterAdapterWithHeartbeat {
       this.onResponse({ uid, nsp, type: MessageType.BROADCAST_CLIENT_COUNT, data: { requestId, clientCount: 0 } });
   }
 
-  /**
-   * The nodes of all other servers, except those with no client in the message's rooms. A message without rooms goes to
-   * all.
-   */
+  /** The nodes of all other servers, except those with no client in the message's rooms. A message without rooms goes to all. */
   #nodesFor(message: ClusterMessage): Set<string> {
     const rooms = isPlainBroadcast(message) ? message.data.opts.rooms : [];
     const nodes = this.#servers.nodesOfUnlisted();
@@ -456,8 +441,7 @@ function mustBeKept(message: ClusterMessage): boolean {
 }
 
 /**
- * A broadcast that asks for no acknowledgements. Other broadcasts need an answer from every server, even one without
- * recipients.
+ * A broadcast that asks for no acknowledgements. Other broadcasts need an answer from every server, even one without recipients.
  */
 function isPlainBroadcast(message: ClusterMessage): message is Broadcast {
   return message.type === MessageType.BROADCAST && message.data.requestId === undefined;

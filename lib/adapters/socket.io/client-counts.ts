@@ -1,7 +1,6 @@
 /**
- * A broadcast with acknowledgements ends when each server has reported its number of clients, and those clients have
- * answered. This class tracks which counts are missing, so that a server that is gone can be counted as having no
- * clients.
+ * A broadcast with acknowledgements ends when each server has reported its number of clients, and those clients have answered.
+ * This class tracks which counts are missing, so that a server that is gone can be counted as having no clients.
  */
 export class ClientCounts {
   /** For each request: whether a server's count has arrived. */

@@ -13,8 +13,7 @@ export interface SavedSession {
   readonly rooms: string[];
   readonly data: unknown;
   /**
-   * The client was connected when the session was saved. If its server was killed later, the time of the disconnect is
-   * unknown.
+   * The client was connected when the session was saved. If its server was killed later, the time of the disconnect is unknown.
    */
   readonly isConnected?: true;
 }

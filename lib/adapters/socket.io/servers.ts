@@ -1,7 +1,6 @@
 /**
- * The other servers of a namespace. `socket.io-adapter` lists each server that it hears from, and removes it after ten
- * seconds of silence. This class removes a server as soon as it is known to be gone, and tracks which nodes may have
- * servers not yet listed.
+ * The other servers of a namespace. `socket.io-adapter` lists each server that it hears from, and removes it after ten seconds of
+ * silence. This class removes a server as soon as it is known to be gone, and tracks which nodes may have servers not yet listed.
  */
 import type { Node } from '../../index.js';
 import { ClusterNodes, type NodeWatcher } from './cluster-nodes.js';
@@ -21,14 +20,9 @@ export interface ServersPorts {
 const NODE_ID_LENGTH = 20;
 const RANDOM_LENGTH = 16;
 
-/**
- * For this long after a greeting, events also go to nodes without a known server, whose answer may still be on the way.
- */
+/** For this long after a greeting, events also go to nodes without a known server, whose answer may still be on the way. */
 const ANSWER_MS_MAX = 10_000;
-/**
- * How long a new server's requests wait for answers to its greeting. Nodes without a server for the namespace never
- * answer.
- */
+/** How long a new server's requests wait for answers to its greeting. Nodes without a server for the namespace never answer. */
 const FIRST_REQUEST_WAIT_MS = 500;
 /** The last events of a server may arrive after it has closed, because they take another route. */
 const CLOSED_MEMORY_MS = 30_000;
@@ -84,8 +78,7 @@ export class Servers implements NodeWatcher {
   }
 
   /**
-   * The nodes that may have an unlisted server: those that have not answered the greeting yet, or all once this server
-   * is closed.
+   * The nodes that may have an unlisted server: those that have not answered the greeting yet, or all once this server is closed.
    */
   nodesOfUnlisted(): Set<string> {
     if (this.#isClosed) return new Set(this.#nodes.alive);
@@ -102,10 +95,7 @@ export class Servers implements NodeWatcher {
     else this.#endWaitIfComplete();
   }
 
-  /**
-   * Removes the servers of the node's earlier run, because a node that restarts within seconds may never be declared
-   * failed.
-   */
+  /** Removes the servers of the node's earlier run, because a node that restarts within seconds may never be declared failed. */
   onGreeting(server: string): void {
     for (const other of this.#ports.listed()) {
       const isSameRun = other.slice(0, -RANDOM_LENGTH) === server.slice(0, -RANDOM_LENGTH);

@@ -1,7 +1,6 @@
 /**
- * What the pure cores of the client and the publisher have in common: they open connections, send their token, ping the
- * node, close connections that are silent, and publish. They differ in where they connect, and in which connection a
- * publish uses.
+ * What the pure cores of the client and the publisher have in common: they open connections, send their token, ping the node,
+ * close connections that are silent, and publish. They differ in where they connect, and in which connection a publish uses.
  */
 
 import type { ClientMessageOf, ServerMessage, ServerMessageOf } from '../../wire/client.js';

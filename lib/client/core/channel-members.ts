@@ -48,8 +48,7 @@ export class ChannelMembers {
   /** Returns null if the client already has this version: while two connections overlap, both deliver it. */
   onMessage(m: MembersMessage): MembersChange | null {
     const isList = m.type === 'members';
-    // a change that arrives before the first list was meant for an earlier subscription, which the application has
-    // closed
+    // a change that arrives before the first list was meant for an earlier subscription, which the application has closed
     if (!isLater(m.version, this.#version) || (!isList && this.#version === '')) return null;
     this.#version = m.version;
     const members = this.#members;

@@ -127,8 +127,7 @@ export class ChannelReaders {
     }
     if (user !== '') {
       const own = this.#openOwnReader(user);
-      // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew
-      // its user
+      // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew its user
       c.expectAnswer(own.channel, own);
       const isResumed = c.resumedReader === undefined ? own.resumeAfter === 'now' : c.resumedReader === own;
       if (!isResumed || own.members !== null) this.#subscribeOn(c, own, own.resumeAfter);

@@ -169,9 +169,8 @@ export class ConnectionManager {
   }
 
   /**
-   * The platform reports that connections may have died unnoticed. Any backoff ends now. A ready connection is replaced
-   * by a move, which does no harm if it was alive: at once if the network has changed, otherwise if a ping goes
-   * unanswered.
+   * The platform reports that connections may have died unnoticed. Any backoff ends now. A ready connection is replaced by a
+   * move, which does no harm if it was alive: at once if the network has changed, otherwise if a ping goes unanswered.
    */
   check(hasNetworkChanged: boolean, now: number): void {
     if (hasNetworkChanged) {

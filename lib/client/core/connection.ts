@@ -27,10 +27,7 @@ export interface ConnectionTarget {
   readonly url: string;
   /** Ask the node to serve the client itself instead of redirecting it. */
   readonly relay: boolean;
-  /**
-   * How many attempts to open a socket have timed out since the network was last fast. Each makes the next timeout
-   * longer.
-   */
+  /** How many attempts to open a socket have timed out since the network was last fast. Each makes the next timeout longer. */
   readonly timeouts: number;
   /** How many pings in a row the node may leave unanswered. Default 1. */
   readonly pingsMax?: number | undefined;

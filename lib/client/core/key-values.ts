@@ -46,10 +46,7 @@ export class KeyValues {
   }
 }
 
-/**
- * Compares by time, because a deletion has no version. A reader with a backlog may get it after it has loaded newer
- * values.
- */
+/** Compares by time, because a deletion has no version. A reader with a backlog may get it after it has loaded newer values. */
 function isBefore(value: WireMessage, deletion: WireMessage): boolean {
   return (value.time - deletion.time || entryOfPosition(value.position).s - entryOfPosition(deletion.position).s) < 0;
 }

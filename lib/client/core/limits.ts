@@ -1,6 +1,5 @@
 /**
- * The limits of the client library, and its own timeouts (shared ones are in wire/timeouts.ts). docs/client-rules.md
- * quotes them.
+ * The limits of the client library, and its own timeouts (shared ones are in wire/timeouts.ts). docs/client-rules.md quotes them.
  */
 
 /** The time of an event that is not scheduled. */
@@ -33,13 +32,11 @@ export const CLIENT_LIMITS = {
   pingsFactor: 6,
   pingsMax: 36,
   /**
-   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second one is
-   * opened.
+   * If the platform reports that a connection may be dead, and a ping is not answered within this time, a second one is opened.
    */
   doubtMs: 400,
   /**
-   * A client that is relayed because the owner of its channel was unreachable tries the owner again after one to two
-   * times this.
+   * A client that is relayed because the owner of its channel was unreachable tries the owner again after one to two times this.
    */
   retryHomeMs: 10_000,
   /** Attempts with a new token before giving up. */
@@ -59,10 +56,7 @@ export const CLIENT_LIMITS = {
   idsPerChannel: 1_024,
   /** Versions remembered for each channel, of removed keys and of edited messages. */
   versionsMax: 16_384,
-  /**
-   * Ids remembered of this client's messages with `echo: false`. It exceeds the number of publishes that can be
-   * unanswered.
-   */
+  /** Ids remembered of this client's messages with `echo: false`. It exceeds the number of publishes that can be unanswered. */
   unechoedMax: 20_000,
   /** Attempts to get a message that is missing in a publisher's sequence, before a gap is reported. */
   rereadsMax: 2,

@@ -72,10 +72,7 @@ export class PendingQueries {
     }
   }
 
-  /**
-   * Sends unanswered queries on the new main connection. After a failed move that is the old one, which already has
-   * them.
-   */
+  /** Sends unanswered queries on the new main connection. After a failed move that is the old one, which already has them. */
   resend(conn: ConnectionId): void {
     for (const pending of this.#queries.values()) {
       if (pending.conn !== conn) this.#sendOn(pending, conn);

@@ -25,10 +25,7 @@ export class PositionVector {
     return this.#entries.size > 0;
   }
 
-  /**
-   * The last entry that the reader has of this log. A log that no node has is listed under its `lostName`, but may come
-   * back.
-   */
+  /** The last entry that the reader has of this log. A log that no node has is listed under its `lostName`, but may come back. */
   lastEntryOf(log: LogId): number {
     const s = this.#entries.get(log) ?? 0;
     return this.#hasLostLogs ? Math.max(s, this.#entries.get(lostName(log)) ?? 0) : s;

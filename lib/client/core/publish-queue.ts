@@ -8,10 +8,7 @@ import type { ErrorBody } from '../../wire/errors.js';
 import { CLIENT_LIMITS, NEVER } from './limits.js';
 import type { PublishDone } from './ports.js';
 
-/**
- * `queued`: behind the window. `waiting`: in the window, to be sent or resent. `sent`: in the window, awaiting an
- * answer.
- */
+/** `queued`: behind the window. `waiting`: in the window, to be sent or resent. `sent`: in the window, awaiting an answer. */
 export type PublishState = 'queued' | 'waiting' | 'sent' | 'done';
 
 export class PendingPublish {
@@ -85,10 +82,7 @@ export class PublishQueue {
   usedAt = NEVER;
   /** Failures since the last success. The delay before the next attempt grows with them. */
   tries = 0;
-  /**
-   * The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session
-   * begins.
-   */
+  /** The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session begins. */
   isBroken = false;
   /** The error without `retry` that has broken the session, if that was the cause. */
   refusal: ErrorBody | undefined;

@@ -29,18 +29,14 @@ interface FrameDraft {
 
 /** 16 characters in base64url. */
 const PUBLISHER_NAME_BYTES = 12;
-/**
- * A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail
- * locally.
- */
+/** A stand-in connection id for keys and edits that an older node would store as ordinary messages. Its frames fail locally. */
 const NOWHERE = 0;
 const OVERDUE_FRAMES_MAX = 32;
 
 export class PublishSender {
   readonly #ports: ConnectionPorts;
   /**
-   * The application's deadline, which is strict. If undefined, the default applies, and is extended while a backlog is
-   * stored.
+   * The application's deadline, which is strict. If undefined, the default applies, and is extended while a backlog is stored.
    */
   readonly #deadlineMs: number | undefined;
   readonly #limits: PublishLimits;
@@ -49,10 +45,7 @@ export class PublishSender {
   readonly #dueQueues = new Set<PublishQueue>();
   /** Unanswered frames by `ref`, the oldest first. */
   readonly #frames = new Map<number, SentFrame>();
-  /**
-   * The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app
-   * delayed it.
-   */
+  /** The latest frames whose publishes were resent for lack of an answer. The answer may still come, if a slow app delayed it. */
   readonly #overdue = new Map<number, SentFrame>();
   /** Publishes with `keep: false` that are not sent yet. */
   #ephemerals: PendingPublish[] = [];
@@ -86,8 +79,7 @@ export class PublishSender {
   }
 
   /**
-   * `ownId`: an id that is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be
-   * pipelined.
+   * `ownId`: an id that is known to be unique. Unlike with `item.id`, the message still gets a number, so it can be pipelined.
    */
   publish(item: PublishItem, done: PublishDone, now: number, ownId?: string): void {
     if (this.#sweepAt === NEVER) this.#sweepAt = now + CLIENT_LIMITS.sweepMs;
@@ -314,8 +306,7 @@ export class PublishSender {
       this.#queuedCount--;
       publish.end({ error: refusal! });
     }
-    // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second
-    // in a row
+    // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second in a row
     if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }

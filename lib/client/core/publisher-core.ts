@@ -183,10 +183,7 @@ export class PublisherCore extends BaseCore {
     for (const [url, { connection }] of this.#addresses) if (!connection && !kept.has(url)) this.#addresses.delete(url);
   }
 
-  /**
-   * Fetches the table. After each failure it asks the next node: connected ones first, then configured ones, then the
-   * others.
-   */
+  /** Fetches the table. After each failure it asks the next node: connected ones first, then configured ones, then the others. */
   #fetchTable(): void {
     if (this.#fetching || this.isClosed) return;
     this.#fetching = true;

@@ -103,10 +103,7 @@ export class ChannelReader {
     return this.knownPosition ?? this.#after;
   }
 
-  /**
-   * Sets the first position of a subscription from `now` or `last-50`. Not from `start`, where earlier messages will
-   * follow.
-   */
+  /** Sets the first position of a subscription from `now` or `last-50`. Not from `start`, where earlier messages will follow. */
   onSubscribed(position: string): void {
     this.started = true;
     this.awaitsToken = false;
@@ -173,8 +170,7 @@ export class ChannelReader {
   /** Messages before `position` are missing. For `unknown` and `lost`, the logs that `position` does not name are gone too. */
   onGap(position: string, reason: GapReason): void {
     this.#vector.merge(position, reason !== 'size' && reason !== 'age' && reason !== 'overflow');
-    // the missing messages may include a deletion of the history; but after a partition, real duplicates may follow a
-    // `size` gap
+    // the missing messages may include a deletion of the history; but after a partition, real duplicates may follow a `size` gap
     this.freeIds(reason === 'size');
     this.allowJumps();
   }
@@ -223,11 +219,9 @@ export class ChannelReader {
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
     if (known !== undefined) {
-      // after a gap the nodes may have forgotten the id and stored the value again, and the client's state must match
-      // theirs
+      // after a gap the nodes may have forgotten the id and stored the value again, and the client's state must match theirs
       if (m.key && known.gapCount !== this.#gapCount) return false;
-      // the same id twice in one log is a new message: an owner only reuses an id that became free after its message
-      // was removed
+      // the same id twice in one log is a new message: an owner only reuses an id that became free after its message was removed
       const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       return isNear && (m.seq !== undefined || known.log !== log);
     }

@@ -67,9 +67,8 @@ export class Token {
   }
 
   /**
-   * Counts connections that were refused with 45xx, and returns whether to try a new token. A new one helps if the
-   * signing key was replaced, but not if tokens are not valid yet. So it is only tried after refusal 1, 16, 32, 64 and
-   * so on.
+   * Counts connections that were refused with 45xx, and returns whether to try a new token. A new one helps if the signing key
+   * was replaced, but not if tokens are not valid yet. So it is only tried after refusal 1, 16, 32, 64 and so on.
    */
   isDoubtedAfter(c: Connection, code: number): boolean {
     if (c.phase !== 'greeting' || code < CLOSE.internal) return false;

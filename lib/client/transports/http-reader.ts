@@ -35,9 +35,7 @@ export interface ReaderHost {
   fail(code: number, reason: string): void;
 }
 
-/**
- * A subscription. Each `subscribe` creates a new object, so that responses to earlier requests are not delivered to it.
- */
+/** A subscription. Each `subscribe` creates a new object, so that responses to earlier requests are not delivered to it. */
 interface Wanted {
   /** Where the subscription starts, or the position after the last poll. */
   after: After;

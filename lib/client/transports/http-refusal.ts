@@ -3,10 +3,7 @@ import { CLOSE, CLOSED_ABNORMALLY, ERRORS, type ErrorBody, HalodError } from '..
 
 export interface HttpRefusal {
   readonly error: ErrorBody;
-  /**
-   * The close code for the connection, such as 4401 for 401. After a 5xx the client retries, as if the node were
-   * draining.
-   */
+  /** The close code for the connection, such as 4401 for 401. After a 5xx the client retries, as if the node were draining. */
   readonly closeCode: number;
   readonly isFromNode: boolean;
 }

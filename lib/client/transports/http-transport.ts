@@ -179,8 +179,7 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   /**
-   * Resolves with whether the node wants cookies. Nodes of earlier releases refuse this request, which still shows they
-   * are up.
+   * Resolves with whether the node wants cookies. Nodes of earlier releases refuse this request, which still shows they are up.
    */
   async #greetNode(): Promise<boolean> {
     const response = await this.request(`${this.#url}${this.#path}?hello=node`);

@@ -33,8 +33,7 @@ export function* messagesOf(
     : parseStreamPosition(answer.position, channels);
   if (positions === undefined) throw new Error('the answer belongs to other channels');
   for (const [channel, after] of starts) {
-    // the position before this answer's messages; without messages it is the answer's own position, except after
-    // `start`
+    // the position before this answer's messages; without messages it is the answer's own position, except after `start`
     const isCurrent = after !== 'start' && !messages.some((message) => message.channel === channel);
     const position = formatPosition(isCurrent ? positions.get(channel)! : positionAt(after));
     const recovered = !gaps.some((gap) => gap.channel === channel);

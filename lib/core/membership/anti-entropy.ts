@@ -101,10 +101,7 @@ export class AntiEntropy {
     this.#differingPeers.delete(peer);
   }
 
-  /**
-   * Compares views without waiting for gossip to repair the difference, because the nodes already use different slot
-   * tables.
-   */
+  /** Compares views without waiting for gossip to repair the difference, because the nodes already use different slot tables. */
   compareNow(peer: NodeId, digest: string, now: number): void {
     const mine = this.#view.digest;
     if (digest === mine) return;

@@ -135,8 +135,7 @@ export class Founding {
   }
 
   /**
-   * Whether at least half of the seeds reject this node. A minority may be unrelated nodes that have taken over a
-   * seed's address.
+   * Whether at least half of the seeds reject this node. A minority may be unrelated nodes that have taken over a seed's address.
    */
   get #isRejected(): boolean {
     const rejecting = this.#countSeeds('rejected');

@@ -32,15 +32,13 @@ export function leavingMembers(saved: SavedMembership | null): readonly MemberRe
 }
 
 /**
- * Decides which members to store. Failed ones are included, because in an outage the last node to die has seen all
- * others fail.
+ * Decides which members to store. Failed ones are included, because in an outage the last node to die has seen all others fail.
  */
 export class MemberMemory {
   readonly #self: NodeId;
   readonly #copies: number;
   /**
-   * Members that are draining, or that left while this node was draining. If all nodes stop together, each keeps its
-   * own history.
+   * Members that are draining, or that left while this node was draining. If all nodes stop together, each keeps its own history.
    */
   readonly #leaving = new Map<NodeId, MemberRecord>();
   /** The generations of the members that were leaving when the previous process stopped. */
@@ -78,10 +76,7 @@ export class MemberMemory {
     return saved;
   }
 
-  /**
-   * Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that
-   * stay.
-   */
+  /** Adds the leaving members, unless this node has a copy of every slot, or has handed its history to members that stay. */
   #withLeaving(staying: SavedMembership): SavedMembership {
     const members = [...staying.members, ...this.#leaving.values()];
     const holdsAll = members.length < this.#copies;

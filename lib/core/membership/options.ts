@@ -13,8 +13,7 @@ export interface MembershipTiming {
   /** A node sends one probe per interval, and waits that long for an answer. Lower: faster detection, but more traffic. */
   readonly probeIntervalMs: number;
   /**
-   * After this time without an answer, helpers send indirect probes. It must exceed a round trip plus a normal event
-   * loop pause.
+   * After this time without an answer, helpers send indirect probes. It must exceed a round trip plus a normal event loop pause.
    */
   readonly probeTimeoutMs: number;
   /** Nodes asked to probe on this node's behalf. More: fewer false suspicions on lossy links, more traffic when a node dies. */
@@ -120,8 +119,7 @@ export const TIMINGS = {
 } as const satisfies Record<string, MembershipTiming>;
 
 /**
- * For this long after others have answered a node, they cannot declare it failed. The last quarter is a margin for
- * clock drift.
+ * For this long after others have answered a node, they cannot declare it failed. The last quarter is a margin for clock drift.
  */
 export function leaseMsOf({ suspicionMinMs }: MembershipTiming): number {
   return 0.75 * suspicionMinMs;
@@ -148,9 +146,7 @@ export interface MembershipOptions {
   readonly bootstrap?: boolean;
   /** `joining` for a node that must copy data before it may own slots, `alive` for the first node. */
   readonly state: 'joining' | 'alive';
-  /**
-   * The node connects to each new member at once, and gives it no slots until it has been reached (unmet-members.ts).
-   */
+  /** The node connects to each new member at once, and gives it no slots until it has been reached (unmet-members.ts). */
   readonly meetsAll?: boolean;
   readonly timing: MembershipTiming;
 }

@@ -10,10 +10,7 @@ import { compareVersions, signedBytes } from './record.js';
 import type { MembershipPorts } from './types.js';
 import type { MemberEntry, MembershipView } from './view.js';
 
-/**
- * The cluster for which a record was verified. Simulated nodes share record objects, so this checks each signature only
- * once.
- */
+/** The cluster for which a record was verified. Simulated nodes share record objects, so this checks each signature only once. */
 const verifiedIn = new WeakMap<MemberRecord, string>();
 
 export interface OwnRecordPorts {
@@ -85,8 +82,7 @@ export class OwnRecord {
   }
 
   /**
-   * A link has opened to another process with the same key. The higher generation stays, and sends its record to the
-   * lower one.
+   * A link has opened to another process with the same key. The higher generation stays, and sends its record to the lower one.
    */
   onDuplicateIdentity(generation: Generation): void {
     const own = this.record;

@@ -120,10 +120,7 @@ export class Prober {
     }
   }
 
-  /**
-   * Probes at once, in addition to the regular probes. With `linkClosed`, asks helpers right away instead of after a
-   * timeout.
-   */
+  /** Probes at once, in addition to the regular probes. With `linkClosed`, asks helpers right away instead of after a timeout. */
   probeNow(entry: MemberEntry, now: number, { linkClosed } = { linkClosed: false }): void {
     for (const [seq, probe] of this.#probes) {
       if (probe.target !== entry || probe.isRegular) continue;
@@ -192,10 +189,7 @@ export class Prober {
     for (const [seq, probe] of this.#probes) if (probe.target.id === target) this.#probes.delete(seq);
   }
 
-  /**
-   * Extends all deadlines by `ms`, because the event loop was blocked. If `stalled`, it also discards all probes in
-   * flight.
-   */
+  /** Extends all deadlines by `ms`, because the event loop was blocked. If `stalled`, it also discards all probes in flight. */
   extendDeadlines(now: number, ms: number, stalled: boolean): void {
     if (stalled) this.#probes.clear();
     for (const probe of this.#probes.values()) {

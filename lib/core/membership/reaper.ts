@@ -37,9 +37,7 @@ export class Reaper {
     this.dueAt = now + CHECK_INTERVAL_MS;
   }
 
-  /**
-   * A node that is cut off keeps its failed members. Otherwise it would eventually consider itself the whole cluster.
-   */
+  /** A node that is cut off keeps its failed members. Otherwise it would eventually consider itself the whole cluster. */
   tick(now: number, isCutOff: boolean): void {
     this.dueAt = now + CHECK_INTERVAL_MS;
     for (const [id, tombstone] of this.#view.tombstones) {

@@ -113,8 +113,7 @@ export class Reconnector {
   }
 
   /**
-   * The seeds that may lead to an unknown node. `answered`: this node or a live member has answered there. `absent`:
-   * the rest.
+   * The seeds that may lead to an unknown node. `answered`: this node or a live member has answered there. `absent`: the rest.
    */
   #classifySeeds(): { absent: string[]; answered: string[] } {
     const groups = { absent: [] as string[], answered: [] as string[] };

@@ -1,8 +1,7 @@
 /**
- * When to evaluate each suspicion again, that is, to probe its member once more or declare it failed. Normally only
- * those that are due are evaluated. All are evaluated if the number of confirmations needed has changed, because their
- * timeouts depend on it. The times are in one array, because scanning it is much cheaper than visiting each suspicion
- * in memory.
+ * When to evaluate each suspicion again, that is, to probe its member once more or declare it failed. Normally only those that
+ * are due are evaluated. All are evaluated if the number of confirmations needed has changed, because their timeouts depend on
+ * it. The times are in one array, because scanning it is much cheaper than visiting each suspicion in memory.
  */
 import type { Suspicion } from './suspicion.js';
 import type { MemberEntry } from './view.js';

@@ -216,8 +216,7 @@ export class Suspicions {
     const { reporters, refusedBy } = suspicion;
     const { generation, incarnation } = suspicion.version;
     if (suspicion.failedElsewhere) return { kind: suspicion.nextState, id, generation, incarnation, reporters };
-    // an address may refuse once and then fall silent, so nodes whose probes merely time out must still confirm the
-    // suspicion
+    // an address may refuse once and then fall silent, so nodes whose probes merely time out must still confirm the suspicion
     const hasTimedOutHere = !suspicion.refusedHere && reporters.includes(this.#self.id);
     if (refusedBy.length > 0 && !hasTimedOutHere)
       return { kind: 'refused', id, generation, incarnation, reporters: refusedBy };
@@ -241,8 +240,7 @@ export class Suspicions {
 
   /** Declares the member failed if its time is up. Returns when to evaluate the suspicion again. */
   #evaluateDue(entry: MemberEntry, suspicion: Suspicion, now: number): number {
-    // a node that has left gets no more gossip, and handing over its history may saturate the link, so a silent peer
-    // may be fine
+    // a node that has left gets no more gossip, and handing over its history may saturate the link, so a silent peer may be fine
     if (this.#self.record.state === 'left') return Number.POSITIVE_INFINITY;
     suspicion.updateDeadline(this.#timeout, this.#timing.refuteMs);
     if (now >= suspicion.deadline && this.#needsMoreEvidence(suspicion) && now < this.#postponedUntil(suspicion)) {

@@ -110,10 +110,7 @@ export class UnmetMembers {
     }
   }
 
-  /**
-   * The member is alive, but the link to it may be broken. Probes again, and closes the link if only indirect probes
-   * succeed.
-   */
+  /** The member is alive, but the link to it may be broken. Probes again, and closes the link if only indirect probes succeed. */
   #onIndirectAnswer(entry: MemberEntry, now: number): void {
     if (!this.#meetsAll) return;
     entry.indirectAnswers += 1;

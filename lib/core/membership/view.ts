@@ -78,9 +78,7 @@ export interface ViewEvents {
   onTransition(entry: MemberEntry, from: MemberState | undefined, to: MemberState, because: string): void;
   /** The members for the slot table changed. `atOnce`: a member with slots died or came back. */
   onTableChange(atOnce: boolean): void;
-  /**
-   * A member's `met` has changed. A joining member is not in the table yet, so `onTableChange` is not called for it.
-   */
+  /** A member's `met` has changed. A joining member is not in the table yet, so `onTableChange` is not called for it. */
   onMetChange(): void;
 }
 
@@ -168,10 +166,7 @@ export class MembershipView {
     return 'newer';
   }
 
-  /**
-   * Whether a claim about `version` still matters: no newer record refutes it, and that version has neither left nor
-   * failed.
-   */
+  /** Whether a claim about `version` still matters: no newer record refutes it, and that version has neither left nor failed. */
   canBeSuspected(entry: MemberEntry, version: RecordVersion): boolean {
     if (entry.record.state === 'left' && compareVersions(version, entry.record) <= 0) return false;
     if (compareVersions(version, entry.record) < 0) return false;

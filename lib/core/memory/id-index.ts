@@ -6,8 +6,7 @@
 import { hash32 } from '../../wire/slot.js';
 
 /**
- * A new table has room for this share of the channel's entries. Smaller tables slow down a search; larger ones are
- * freed later.
+ * A new table has room for this share of the channel's entries. Smaller tables slow down a search; larger ones are freed later.
  */
 const TABLE_SHARE = 1 / 4;
 const TABLE_IDS_MIN = 32;
@@ -80,10 +79,7 @@ export class IdIndex {
     table.add(hash32(id) >>> 0, hashOfUser(user), stamp);
   }
 
-  /**
-   * The stamps of all entries with this id, optionally only those of `user`. May include removed entries and hash
-   * collisions.
-   */
+  /** The stamps of all entries with this id, optionally only those of `user`. May include removed entries and hash collisions. */
   stampsOf(id: string, user?: string): number[] {
     const stamps: number[] = [];
     const hash = hash32(id) >>> 0;

@@ -8,10 +8,7 @@ import { hash32 } from '../../wire/slot.js';
 
 const SIZE_INITIAL = 64;
 
-/**
- * After the table has grown, each `add` migrates this many old buckets. With 2 or more, all migrate before it grows
- * again.
- */
+/** After the table has grown, each `add` migrates this many old buckets. With 2 or more, all migrate before it grows again. */
 const MOVED_PER_ADD = 4;
 
 /** A tombstone for a hash that was deleted from the previous table, because a search must not stop there. */

@@ -1,8 +1,7 @@
 /**
- * A list of items with the numbers 1, 2, 3 …, any of which may be deleted. Use it for thousands of short-lived items
- * per second. A Map or Set that is constantly filled and emptied retains its former items until the next major GC,
- * because V8 links each outgrown table to the next one. Once one table is in the old generation, it keeps all later
- * ones and their items alive.
+ * A list of items with the numbers 1, 2, 3 …, any of which may be deleted. Use it for thousands of short-lived items per second.
+ * A Map or Set that is constantly filled and emptied retains its former items until the next major GC, because V8 links each
+ * outgrown table to the next one. Once one table is in the old generation, it keeps all later ones and their items alive.
  */
 
 /** The array is compacted once this many items at its front, and at least half of it, are deleted. */

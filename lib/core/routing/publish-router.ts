@@ -102,15 +102,11 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
   readonly #router: PublishRouter;
   readonly #origin: Origin;
   /**
-   * Null once forwarded, because thousands of publishes may be in flight, and the garbage collector copies all that
-   * they retain.
+   * Null once forwarded, because thousands of publishes may be in flight, and the garbage collector copies all that they retain.
    */
   #entry: Entry | null;
   #isAnswered = false;
-  /**
-   * The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the
-   * entry.
-   */
+  /** The acknowledgement is delegated: the forwarding node answers the publisher once it has stored its own copy of the entry. */
   #isDelegated = false;
   /** A successful result that is held back, and sent only if the delegation is revoked. */
   #delayedResult: AppendResult | null = null;
@@ -176,8 +172,7 @@ class RoutedPublish implements EntryRequest, AckDelegate, EntryBytes {
 
   done(result: AppendResult): void {
     if (this.#isAnswered) return;
-    // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it
-    // rejected
+    // retry `overloaded` if an earlier attempt may have stored the message, because the publisher would consider it rejected
     const mayBeStored = !result.ok && result.code === 'overloaded' && this.attempts > 1;
     const isRetryable = mayBeStored || (!result.ok && mayRetry(result.code));
     this.#router.onAttemptEnded(this, !isRetryable);
@@ -206,10 +201,7 @@ function mayRetry(code: string): boolean {
 
 export class PublishRouter {
   readonly #parts: RouterParts;
-  /**
-   * Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried
-   * ones.
-   */
+  /** Publishes in flight to other nodes, by request number. They are in the order of their deadlines, except for retried ones. */
   readonly #forwarded = new NumberedList<RoutedPublish>();
   /** The earliest deadline among the retried publishes. */
   #retriedDueAt = Number.POSITIVE_INFINITY;
@@ -221,14 +213,10 @@ export class PublishRouter {
   /** By channel, the number of publishes that later ones have to wait for. */
   readonly #blocked = new Map<string, number>();
   /**
-   * For each slot, the node that last answered a publish as its owner. The entry is removed when the link to that node
-   * changes.
+   * For each slot, the node that last answered a publish as its owner. The entry is removed when the link to that node changes.
    */
   readonly #confirmedOwners = new Map<Slot, NodeId>();
-  /**
-   * For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one
-   * opens.
-   */
+  /** For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one opens. */
   readonly #linkNumbers = new Map<NodeId, number>();
   #linkCount = 0;
 
@@ -307,8 +295,7 @@ export class PublishRouter {
     while (answers.next()) {
       const publish = this.#forwarded.get(answers.req);
       if (publish?.sentTo !== from) continue;
-      // the acknowledgement was delegated to this node, but it has refused its copy of the entry, so the owner will
-      // answer again
+      // the acknowledgement was delegated to this node, but it has refused its copy of the entry, so the owner will answer again
       if (answers.isDelegated && !this.#isStored(publish.slot, answers.position)) continue;
       this.#forwarded.delete(answers.req);
       publish.done(answers.resultFor(publish.id));

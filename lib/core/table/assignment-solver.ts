@@ -81,8 +81,7 @@ class Solver {
   }
 
   /**
-   * Gives each slot to its cheapest node, ignoring the bounds. Goes backwards, so that each node's list is in ascending
-   * order.
+   * Gives each slot to its cheapest node, ignoring the bounds. Goes backwards, so that each node's list is in ascending order.
    */
   *assignCheapest(): Steps<void> {
     const { slots, depth, nodes, costs, bounds } = this.#input;
@@ -133,10 +132,7 @@ class Solver {
     return left;
   }
 
-  /**
-   * Pushes items from nodes with too many to nodes with room, along the cheapest paths. Returns false if a path is
-   * missing.
-   */
+  /** Pushes items from nodes with too many to nodes with room, along the cheapest paths. Returns false if a path is missing. */
   *pushExcess(): Steps<boolean> {
     const { slots, depth } = this.#input;
     for (let source = 0; source < this.#hub; source++) {

@@ -29,10 +29,7 @@ export interface Layout {
 export class LayoutCache {
   #candidates: CandidateLists | undefined;
   readonly #layouts = new Map<string, Layout>();
-  /**
-   * The layout being computed. The candidate lists are shared, so a caller that needs another layout finishes this one
-   * first.
-   */
+  /** The layout being computed. The candidate lists are shared, so a caller that needs another layout finishes this one first. */
   #computation: Steps<void> | null = null;
 
   /** `key` must change whenever `parameters` or `members` change, except for the members' `live`. */

@@ -66,18 +66,13 @@ export class NodeRanking {
     this.#prefixes = Array.from({ length: this.#depth + 1 }, (_, length) => scratch.subarray(0, length));
   }
 
-  /**
-   * The prefix of the slot's order that its candidates determine. It is cheap to compute, but the next call overwrites
-   * it.
-   */
+  /** The prefix of the slot's order that its candidates determine. It is cheap to compute, but the next call overwrites it. */
   candidatePrefix(slot: number): Int16Array {
     const out = this.#prefixes[this.#depth]!;
     return this.#prefixes[this.interleaver.interleave(this.#base, slot * this.#depth, this.#depth, out)]!;
   }
 
-  /**
-   * Ever longer prefixes of the slot's order, each slower to compute than the one before. The last is the whole order.
-   */
+  /** Ever longer prefixes of the slot's order, each slower to compute than the one before. The last is the whole order. */
   *longerPrefixes(slot: number): Generator<Int16Array> {
     const candidates = this.#base.subarray(slot * this.#depth, (slot + 1) * this.#depth);
     // if a zone has no candidate, `candidatePrefix` ends before any zone repeats, so first add all nodes of such zones

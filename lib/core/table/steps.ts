@@ -1,6 +1,5 @@
 /**
- * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time
- * (../slices.ts).
+ * A table takes tens of milliseconds to compute, so this is done in steps, which a running node spreads over time (../slices.ts).
  */
 
 /** Yields the cost of each step, and returns the result. */
@@ -11,10 +10,7 @@ const ENTRIES_PER_STEP = 2_048;
 /** Looking at this many entries takes about a microsecond, the unit of cost. */
 export const ENTRIES_PER_COST = 16;
 
-/**
- * Calls `visit` for consecutive ranges of slots, one range per step. `entries`: how many entries `visit` reads for each
- * slot.
- */
+/** Calls `visit` for consecutive ranges of slots, one range per step. `entries`: how many entries `visit` reads for each slot. */
 export function* overSlots(slots: number, entries: number, visit: (from: number, to: number) => void): Steps<void> {
   const length = Math.ceil(ENTRIES_PER_STEP / Math.max(1, entries));
   for (let from = 0; from < slots; from += length) {

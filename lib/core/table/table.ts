@@ -128,8 +128,7 @@ export class Table {
   }
 
   /**
-   * All members, live or not, in the slot's order; the first live one owns the slot. It is slow, so use it only for
-   * single slots.
+   * All members, live or not, in the slot's order; the first live one owns the slot. It is slow, so use it only for single slots.
    */
   orderOf(slot: Slot): NodeId[] {
     return this.#layout === undefined ? [] : this.#idsOf(this.#layout.ranking.wholeOrder(slot));

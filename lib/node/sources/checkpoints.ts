@@ -68,8 +68,7 @@ export class Checkpoints {
   readonly #channel: string;
   #term = 0;
   /**
-   * The channel's position after this run's first write, without the number of that entry. `#write` detects other
-   * writers by it.
+   * The channel's position after this run's first write, without the number of that entry. `#write` detects other writers by it.
    */
   #logs: string | null = null;
   #formerKeys: string[] = [];

@@ -1,7 +1,6 @@
 /**
- * Checks the `{field}` placeholders in a source's `channel`. A field that no entry has is a mistake in the option, and
- * would make the source skip all entries. So an entry that lacks a field is only skipped once another entry has had
- * that field.
+ * Checks the `{field}` placeholders in a source's `channel`. A field that no entry has is a mistake in the option, and would make
+ * the source skip all entries. So an entry that lacks a field is only skipped once another entry has had that field.
  */
 import type { SourceEntry } from '../../config/source.js';
 import { suggestion } from '../../wire/nearest.js';
@@ -19,10 +18,7 @@ export class FieldCheck {
     this.#unseen = fieldsIn(channel);
   }
 
-  /**
-   * `known`: names to suggest, besides the fields of the entries. @throws Error if no recent entry has a field that is
-   * needed
-   */
+  /** `known`: names to suggest, besides the fields of the entries. @throws Error if no recent entry has a field that is needed */
   async check(
     entries: readonly Content[],
     readNewest: () => Promise<readonly Content[]>,

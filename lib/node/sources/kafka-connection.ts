@@ -27,10 +27,7 @@ export interface TopicPartition {
 export interface Wanted {
   readonly partition: TopicPartition;
   readonly offset: number;
-  /**
-   * The leader epoch of the record before the offset. If the broker's log has diverged before that, the response says
-   * where.
-   */
+  /** The leader epoch of the record before the offset. If the broker's log has diverged before that, the response says where. */
   readonly lastEpoch?: number;
 }
 
@@ -122,9 +119,8 @@ export class TopicConnection {
   }
 
   /**
-   * The partitions must have the same leader, which must not be answering another fetch. In the mode `look`, the fetch
-   * does not wait, and also sees open transactions. The broker refuses the fetch if the partition's leader epoch has
-   * changed.
+   * The partitions must have the same leader, which must not be answering another fetch. In the mode `look`, the fetch does not
+   * wait, and also sees open transactions. The broker refuses the fetch if the partition's leader epoch has changed.
    */
   async fetch(wanted: readonly Wanted[], maxBytes: number, mode: 'read' | 'look'): Promise<Fetched[]> {
     const { leader, topicId } = wanted[0]!.partition;

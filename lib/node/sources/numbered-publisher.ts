@@ -10,8 +10,7 @@ import type { Checkpoint, NumberedMessage } from './checkpoints.js';
 import type { SourceMessage } from './message.js';
 
 /**
- * Owners forget a publisher 15 minutes after its last message in a channel, so the publisher's name is replaced well
- * before that.
+ * Owners forget a publisher 15 minutes after its last message in a channel, so the publisher's name is replaced well before that.
  */
 const NAME_LIFETIME_MS = 5 * 60_000;
 const NAME_BYTES = 9;
@@ -60,8 +59,7 @@ export class NumberedPublisher {
   }
 
   /**
-   * Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the
-   * sequence.
+   * Retries until done or aborted. Returns the messages that need new numbers, because their owners cannot continue the sequence.
    */
   async publish({ publisher, messages }: Checkpoint): Promise<SourceMessage[]> {
     const firstTriedAt = this.#context.now();

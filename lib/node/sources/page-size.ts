@@ -1,6 +1,4 @@
-/**
- * How much a source reads at once. It outlives the connection, so that a failed read is retried with a smaller page.
- */
+/** How much a source reads at once. It outlives the connection, so that a failed read is retried with a smaller page. */
 
 const PAGE_SIZE_MAX = 512;
 const FIRST_SIZE = 32;

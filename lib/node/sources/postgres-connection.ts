@@ -22,10 +22,7 @@ export const PARAMETERS = [
   ...PASSED_ON,
   ...TLS_PARAMETERS,
 ];
-/**
- * The server must time out before this client does, because a session that waits for a lock does not notice a
- * disconnect.
- */
+/** The server must time out before this client does, because a session that waits for a lock does not notice a disconnect. */
 const LIMITS = `set local lock_timeout = 2000; set local statement_timeout = ${ANSWER_TIMEOUT_MS - 2_000};`;
 /** Reads all values as text, because an app in this process may have given `pg` parsers of its own. */
 const AS_TEXT = { getTypeParser: () => (text: string) => text } as pg.CustomTypesConfig;

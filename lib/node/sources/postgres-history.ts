@@ -1,6 +1,5 @@
 /**
- * Detects with marks (marks.ts) whether an outbox still has the history that was read. The app may also delete and
- * update rows.
+ * Detects with marks (marks.ts) whether an outbox still has the history that was read. The app may also delete and update rows.
  */
 import { isWithin, type ReadIds } from './id-gaps.js';
 import { agesOfMarks, type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from './marks.js';
@@ -9,10 +8,7 @@ import type { OutboxPage, OutboxTable, RowFingerprints } from './postgres-table.
 /** The positions of 1.0.0-rc.2 have only the first five fields. */
 export interface OutboxPosition extends ReadIds {
   readonly table: string;
-  /**
-   * The filenode of the sequence, which changes when the sequence is restarted, and when the database is dumped and
-   * restored.
-   */
+  /** The filenode of the sequence, which changes when the sequence is restarted, and when the database is dumped and restored. */
   readonly file: string;
   /** The digest of the data in the row `last`. */
   readonly digest: string;
@@ -92,10 +88,7 @@ export class HistoryCheck {
     this.#hasRefilled = this.#top > BigInt(position.top) && !isWithin([top, top], position.gaps);
   }
 
-  /**
-   * `wasAway`: the table was not watched since the position was saved. If the result has `lost`, the read must be
-   * repeated.
-   */
+  /** `wasAway`: the table was not watched since the position was saved. If the result has `lost`, the read must be repeated. */
   async run(wasAway: boolean): Promise<{ position: OutboxPosition; lost?: string }> {
     const { marks: former, origin: formerOrigin } = this.#position;
     // without rows up to the position, there is nothing that could be new
@@ -140,8 +133,7 @@ export class HistoryCheck {
     const last = BigInt(this.#position.last);
     const isSequenceBehind = typeof sequence === 'bigint' && sequence < last;
     if (!this.#isSameLife || this.#hasRefilled || isSequenceBehind) return findings;
-    // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a
-    // `setval`
+    // a server that has not restarted loses no rows, so rows that differ were updated, unless all were replaced after a `setval`
     this.#hasUpdatedRows = findings.includes('other');
     this.#mayBeReplaced = this.#hasUpdatedRows && !findings.includes('same');
     if (this.#mayBeReplaced && this.#top < BigInt(this.#position.top)) return findings;
@@ -151,8 +143,7 @@ export class HistoryCheck {
   async #resumptionAt({ kept, after, before, unsure }: Fork): Promise<{ last: string; repeated: number }> {
     const { last, file, top } = this.#position;
     if (after === undefined && unsure > 0) {
-      // there are no marks of earlier rows, so assume that they are the old ones if the table still reaches half of the
-      // ids read
+      // there are no marks of earlier rows, so assume that they are the old ones if the table still reaches half of the ids read
       const isSameTable = file === this.#file && 2n * this.#top > BigInt(last);
       return isSameTable ? { last: String(this.#top), repeated: 0 } : { last: '0', repeated: Number(this.#top) };
     }

@@ -243,8 +243,7 @@ export class OutboxTable {
   }
 
   /**
-   * Whether rows may have been updated. Always true for a partitioned table, whose statistics omit the updates of its
-   * partitions.
+   * Whether rows may have been updated. Always true for a partitioned table, whose statistics omit the updates of its partitions.
    */
   async mayHaveUpdates(): Promise<boolean> {
     const query = `

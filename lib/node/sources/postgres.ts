@@ -31,8 +31,7 @@ const POLL_INTERVAL_MS = 15;
 /** With this many gaps, reading waits until some are closed. 300 gaps of the longest ids take 14 KB of the position. */
 const GAPS_MAX = 300;
 /**
- * A row with an explicit id leaves a gap that the sequence has yet to fill. So the widest such gaps, up to this many,
- * stay open.
+ * A row with an explicit id leaves a gap that the sequence has yet to fill. So the widest such gaps, up to this many, stay open.
  */
 const WATCHED_GAPS = 20;
 const SWEEP_INTERVAL_MS = 100;
@@ -167,10 +166,7 @@ class OutboxReader {
     }
   }
 
-  /**
-   * Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a
-   * fork.
-   */
+  /** Checks the marks on the first read, and whenever the highest row that was read has changed. Returns the report of a fork. */
   async #checkHistory(page: OutboxPage, origin: string | null): Promise<string | undefined> {
     const top = `${page.top?.id} ${page.top?.xmin}`;
     if (top === this.#top) return undefined;
@@ -186,8 +182,7 @@ class OutboxReader {
   }
 
   /**
-   * Checks for updated rows, and for a sequence that is behind. It is read after the table, so it is never behind an id
-   * it chose.
+   * Checks for updated rows, and for a sequence that is behind. It is read after the table, so it is never behind an id it chose.
    */
   async #checkTable(newestId: bigint): Promise<void> {
     if (performance.now() < this.#checkAt) return;
@@ -217,8 +212,7 @@ class OutboxReader {
       top: isTop ? id : before.top,
       marks: before.marks.with(id, markOf(row)),
     };
-    // after a failover or a restore the server may reuse the id, and even the transaction id, so the fingerprint is
-    // included
+    // after a failover or a restore the server may reuse the id, and even the transaction id, so the fingerprint is included
     return { id: `${id}-${xmin}-${fingerprint}`, json, fields, position: this.#position };
   }
 

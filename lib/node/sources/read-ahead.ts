@@ -1,6 +1,4 @@
-/**
- * Reads a source while earlier entries are being published, and restarts from the last position when the source fails.
- */
+/** Reads a source while earlier entries are being published, and restarts from the last position when the source fails. */
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
 import type { SourceBatch, SourceEntry } from '../../config/source.js';
@@ -20,10 +18,7 @@ export interface Source {
 
 /** What was read, in the order of the source. */
 export type Item = {
-  /**
-   * The position after this item. Only that of a checkpoint's last item is read, so a source may compute it in a
-   * getter.
-   */
+  /** The position after this item. Only that of a checkpoint's last item is read, so a source may compute it in a getter. */
   readonly after: { readonly position?: unknown };
   readonly bytes: number;
 } & (
@@ -106,10 +101,7 @@ export class ReadAhead {
     }
   }
 
-  /**
-   * Takes as many items as fit into a checkpoint, but at least one. Returns an empty list if none arrives within
-   * `timeoutMs`.
-   */
+  /** Takes as many items as fit into a checkpoint, but at least one. Returns an empty list if none arrives within `timeoutMs`. */
   async take(timeoutMs: number): Promise<Item[]> {
     if (this.#items.length === 0) {
       const timer = setTimeout(() => this.#changes.emit('added'), timeoutMs);

@@ -18,8 +18,7 @@ interface StreamPosition {
   /** How many entries had been added up to that one; null while that is not known. */
   readonly count: number | null;
   /**
-   * How often the app's own ids have started over. It is part of message ids, so that a reused entry id gets a new
-   * message id.
+   * How often the app's own ids have started over. It is part of message ids, so that a reused entry id gets a new message id.
    */
   readonly epoch: number;
   /** The highest id that was read before a fork. A server whose clock is behind may choose the ids up to it again. */
@@ -41,10 +40,7 @@ type StreamEntry = readonly [id: Buffer, fields: readonly Buffer[]];
 const BLOCK_MS = 1_000;
 const ROLE_CHECK_MS = 1_000;
 const BEFORE_ALL = '0-0';
-/**
- * Ids from here on are timestamps chosen by Redis, which keep rising in a new stream. Lower ids are an app's own
- * counter.
- */
+/** Ids from here on are timestamps chosen by Redis, which keep rising in a new stream. Lower ids are an app's own counter. */
 const FIRST_TIME_ID = '1000000000000-0';
 /** The fingerprint of an entry of which only the id is known. It matches any content. */
 const ANY_FINGERPRINT = '';

@@ -82,9 +82,7 @@ export class SourceRun {
     this.#stopped.abort();
   }
 
-  /**
-   * Throws if a checkpoint may exist on failed nodes, because reading from the beginning would repeat the whole queue.
-   */
+  /** Throws if a checkpoint may exist on failed nodes, because reading from the beginning would repeat the whole queue. */
   #checkIsNew(): void {
     const { nodes, copies } = this.#context.core.cluster();
     const failed = nodes.filter(({ state }) => state === 'failed').length;

@@ -14,10 +14,7 @@ export interface JournalScope {
 }
 
 export interface Header extends JournalScope {
-  /**
-   * The format of the records. Null in files of releases up to 1.0.0-rc.1, where only each record tells whether it is 1
-   * or 2.
-   */
+  /** The format of the records. Null in files of releases up to 1.0.0-rc.1, where only each record tells whether it is 1 or 2. */
   readonly records: number | null;
 }
 

@@ -73,8 +73,7 @@ export class JournalFiles implements JournalPort {
   /** Files that could not be read whole. When history has been copied to a new file, they are set aside instead of deleted. */
   readonly #damagedFiles = new Set<string>();
   /**
-   * The files that this process found at its start, or has written. A file that is copied in later is left for the next
-   * start.
+   * The files that this process found at its start, or has written. A file that is copied in later is left for the next start.
    */
   readonly #knownFiles: Set<string>;
 

@@ -20,10 +20,7 @@ const TEXT_BYTES_MAX = 255;
 const PART = { run: 1, removed: 2 } as const;
 const PART_MASK = 15;
 const HAS_WRITER = 16;
-/**
- * Marks a run without entries that only says that a node has forgotten channels or the log. Format 2 does not store
- * that.
- */
+/** Marks a run without entries that only says that a node has forgotten channels or the log. Format 2 does not store that. */
 const IS_FORGOTTEN = 32;
 
 const SAME_CHANNEL = 1;
@@ -33,9 +30,7 @@ const DATA_IS_BYTES = 8;
 const S_IS_NEXT = 32;
 const PREVIOUS_IS_LAST = 64;
 
-/**
- * Entries start in the first half of their millisecond's stamps, which leaves room to count up into the second half.
- */
+/** Entries start in the first half of their millisecond's stamps, which leaves room to count up into the second half. */
 const FIRST_STAMPS = STAMPS_PER_MS / 2;
 
 interface OldEntry extends NewMessage {

@@ -11,9 +11,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 
-/**
- * Systems truncate or refuse longer socket paths (Linux: 108 bytes including the final zero, see unix(7); others: 104).
- */
+/** Systems truncate or refuse longer socket paths (Linux: 108 bytes including the final zero, see unix(7); others: 104). */
 const PATH_BYTES_MAX = 100;
 /** Two processes that start at the same time may both find the other one and give up, so each tries again after a random time. */
 const TRIES_MAX = 4;
@@ -74,9 +72,7 @@ function listen(server: Server, path: string): Promise<void> {
   });
 }
 
-/**
- * Whether another process listens on a socket with this prefix. Also deletes the sockets of processes that have ended.
- */
+/** Whether another process listens on a socket with this prefix. Also deletes the sockets of processes that have ended. */
 async function isUsedByOther(prefix: string, own: string): Promise<boolean> {
   for (const entry of await readdir(dirname(prefix), { withFileTypes: true })) {
     const path = join(dirname(prefix), entry.name);
