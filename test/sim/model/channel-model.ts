@@ -117,7 +117,9 @@ export class ChannelModel {
     // an owner writes too: it removes bound and expired keys, and repeats a value or an edit that readers may disagree on
     const expiring = this.writes.filter((other) => other.kind === 'set' && this.#mayExpire(other, NEVER));
     const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.#disputable;
-    const entries = [...later, ...expiring, ...disputed];
+    // after a fault, it hides the value of a user who is missing, and shows it again when the user is back
+    const hidden = this.#timeline.isCalm(-NEVER, at) ? [] : expiring.filter(({ isBound }) => isBound);
+    const entries = [...later, ...expiring, ...disputed, ...hidden, ...hidden];
     const bytes = entries.reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;
     return entries.length <= limits.messages && bytes <= limits.bytes && at - write.calledAt < limits.ageMs - 1_000;
