@@ -4,6 +4,8 @@ import { JUDGE_MUTANTS } from './mutants.js';
 import { type JudgeOutcome, runJudge } from './run.js';
 import { type JudgeScenario, makeJudgeScenario } from './scenario.js';
 
+const SEARCHED_SEEDS = 1_000;
+
 export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   name: 'judge',
   profiles: ['swarm'],
@@ -32,8 +34,9 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   mutants: JUDGE_MUTANTS.map((mutant) => ({ ...mutant, detect: () => detect(mutant.seeds) })),
 };
 
-function detect(seeds: readonly number[]): string | undefined {
-  for (const seed of seeds) {
+/** Tries the seeds that have detected the mutant before, and then others, because any change of the product's timing changes each run. */
+function detect(known: readonly number[]): string | undefined {
+  for (const seed of new Set([...known, ...Array.from({ length: SEARCHED_SEEDS }, (_, i) => i + 1)])) {
     const [first] = runJudge(makeJudgeScenario(seed, 'swarm')).violations;
     if (first !== undefined) return `seed ${seed}, ${first.rule}: ${first.what.slice(0, 140)}`;
   }

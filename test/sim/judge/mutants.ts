@@ -4,7 +4,7 @@ import type { Edit } from '../edited.js';
 export interface JudgeMutant {
   readonly name: string;
   readonly edit: Edit;
-  /** Seeds that detect it. Several, because a change of the product's timing may let one of them miss it. */
+  /** Seeds that have detected it, and so are tried first. */
   readonly seeds: readonly number[];
 }
 
@@ -57,6 +57,11 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'a clearing is not passed on once its entry is removed',
     edit: inChannel('gone', 'clearedStamp: removedClearing', 'clearedStamp: 0'),
     seeds: [39, 53],
+  },
+  {
+    name: 'a census is ignored',
+    edit: inChannel('gone', 'if (missed.length > 0) {', 'if (false) {'),
+    seeds: [469],
   },
   {
     name: 'a census also removes the values that its sender keeps',

@@ -218,7 +218,8 @@ class JudgeRun {
     const world = this.#world;
     const { channels, endsAt } = this.#scenario;
     const read = (): void => {
-      for (const channel of channels) this.#callers.perform({ kind: 'history', channel, user: '', node: 0 });
+      for (const channel of channels)
+        for (const kind of ['history', 'state'] as const) this.#callers.perform({ kind, channel, user: '', node: 0 });
     };
     const repeat = (): void => {
       for (const channel of channels) this.#callers.repeatLast(channel, to);

@@ -118,7 +118,7 @@ function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { fa
     if (hookMs > 0) faults.push({ at: at - 1_000, kind: 'hook', ms: hookMs, forMs: 2_000 });
     const lengthMs = 'forMs' in fault ? forMs : 0;
     if (jumps && random.chance(0.7)) {
-      const jumpAt = at + Math.round(random.pick([-20, -500, random.between(0, lengthMs)]));
+      const jumpAt = at + Math.round(random.pick([-20, -500, random.between(0, lengthMs), lengthMs - 1_500]));
       faults.push({ at: jumpAt, kind: 'jump', ms: random.pick(JUMPS_MS) });
     }
     endsAt = Math.max(endsAt, at + lengthMs + noticeMs + 2_000);
