@@ -6,7 +6,7 @@ const INPUTS = 10_000;
 
 test(`${INPUTS} almost valid inputs at all entry points never stop a node or cause an unexpected error`, async (t) => {
   const { counts, stops, unexpected } = await fuzz({ inputs: INPUTS, seed: 1 });
-  t.is(counts.size, 4, 'all entry points get inputs');
+  t.is(counts.size, 5, 'all entry points get inputs');
   t.true([...counts.values()].reduce((a, b) => a + b) >= INPUTS);
   t.deepEqual([...stops], []);
   t.deepEqual([...unexpected], []);

@@ -12,15 +12,17 @@ import { createNode } from '../../lib/node/create-node.js';
 import type { Node } from '../../lib/node/node.js';
 import { HostileMember } from '../core/hostile-frames.js';
 import { SeededRandom } from '../sim/world-random.js';
+import { centrifugoProtocol } from './centrifugo-commands.js';
 import { DiskTarget } from './disk-target.js';
 import { HttpTarget } from './http-target.js';
 import { PeerTarget } from './peer-target.js';
 import type { FuzzTarget } from './target.js';
-import { WebSocketFuzzTarget } from './websocket-target.js';
+import { HALOD_PROTOCOL, WebSocketFuzzTarget } from './websocket-target.js';
 
 /** Each target's share of all inputs, by its name. */
 const SHARES: Readonly<Record<string, number>> = {
-  'client frames': 0.8,
+  'client frames': 0.55,
+  "frames of Centrifugo's clients": 0.25,
   requests: 0.1,
   'frames of members': 0.05,
   'records on disk': 0.05,
@@ -81,6 +83,7 @@ export async function fuzz(options: FuzzOptions): Promise<FuzzReport> {
     port: 0,
     apiKey: API_KEY,
     tokenSecret: TOKEN_SECRET,
+    centrifugo: true,
     moveRate: 100_000,
     historyMemory: 16 * 1024 * 1024,
     historyAgeMs: 1_000,
@@ -90,15 +93,18 @@ export async function fuzz(options: FuzzOptions): Promise<FuzzReport> {
   const run = new Run(node, options);
   process.on('uncaughtException', run.recordStop);
   process.on('unhandledRejection', run.recordStop);
-  const token = await new SignJWT({ sub: 'u1' })
-    .setProtectedHeader({ alg: 'HS256' })
-    .setExpirationTime('1d')
-    .sign(new TextEncoder().encode(TOKEN_SECRET));
+  const sign = (claims: object): Promise<string> =>
+    new SignJWT({ sub: 'u1', ...claims })
+      .setProtectedHeader({ alg: 'HS256' })
+      .setExpirationTime('1d')
+      .sign(new TextEncoder().encode(TOKEN_SECRET));
+  const [token, channelToken] = [await sign({}), await sign({ channel: 'room:1' })];
   /** Sends `count` inputs and returns the memory then in use. Each part of the run has random streams of its own. */
   const runPart = async (count: number, firstStream: number): Promise<number> => {
     const random = (stream: number): SeededRandom => new SeededRandom(seed, firstStream + stream);
     await run.drive(count, [
-      new WebSocketFuzzTarget(node, random(1), API_KEY, token),
+      new WebSocketFuzzTarget(node, random(1), API_KEY, token, HALOD_PROTOCOL),
+      new WebSocketFuzzTarget(node, random(5), API_KEY, token, centrifugoProtocol([token, channelToken])),
       new HttpTarget(node, random(2), API_KEY, token),
       new PeerTarget(new HostileMember(seed + firstStream), run.recordStop),
       new DiskTarget(random(4)),

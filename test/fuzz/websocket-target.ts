@@ -1,4 +1,4 @@
-/** WebSocket frames of clients, in JSON and MessagePack. */
+/** WebSocket frames of clients, at one door in its two encodings. */
 import { Packr } from 'msgpackr';
 import type { Node } from '../../lib/node/node.js';
 import { mutateBytes } from '../core/mutations.js';
@@ -20,8 +20,32 @@ interface Client {
   framesSent: number;
 }
 
+/** The inputs for one protocol. */
+export interface FuzzedProtocol {
+  readonly name: string;
+  readonly path: string;
+  readonly subprotocols: { readonly json: string; readonly binary: string };
+  /** `isFirst`: it is the first frame of its connection. */
+  payload(values: Values, isJson: boolean, isFirst: boolean): Buffer;
+}
+
+export const HALOD_PROTOCOL: FuzzedProtocol = {
+  name: 'client frames',
+  path: '/v1/ws',
+  subprotocols: { json: 'halod.v1.json', binary: 'halod.v1.msgpack' },
+  payload(values, isJson) {
+    const { random } = values;
+    // sometimes a list of messages
+    const content = random.chance(0.1)
+      ? Array.from({ length: random.below(6) }, () => message(values))
+      : message(values);
+    return isJson ? Buffer.from(jsonOf(content, random)) : packr.pack(content);
+  },
+};
+
 export class WebSocketFuzzTarget implements FuzzTarget {
-  readonly name = 'client frames';
+  readonly name: string;
+  readonly #protocol: FuzzedProtocol;
   readonly #node: Node;
   readonly #random: SeededRandom;
   readonly #values: Values;
@@ -29,7 +53,9 @@ export class WebSocketFuzzTarget implements FuzzTarget {
   readonly #credentials: readonly { readonly query: string; readonly header: string }[];
   readonly #clients: (Client | null)[] = new Array<Client | null>(CONNECTIONS).fill(null);
 
-  constructor(node: Node, random: SeededRandom, apiKey: string, token: string) {
+  constructor(node: Node, random: SeededRandom, apiKey: string, token: string, protocol: FuzzedProtocol) {
+    this.name = protocol.name;
+    this.#protocol = protocol;
     this.#node = node;
     this.#random = random;
     this.#values = new Values(random);
@@ -65,9 +91,9 @@ export class WebSocketFuzzTarget implements FuzzTarget {
     const { query, header } = this.#credentials[this.#random.chance(0.05) ? 2 : this.#random.below(2)]!;
     this.#node.acceptSocket(socket);
     const request =
-      `GET /v1/ws${query} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n${header}` +
+      `GET ${this.#protocol.path}${query} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n${header}` +
       `sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n` +
-      `sec-websocket-protocol: halod.v1.${isJson ? 'json' : 'msgpack'}\r\n\r\n`;
+      `sec-websocket-protocol: ${this.#protocol.subprotocols[isJson ? 'json' : 'binary']}\r\n\r\n`;
     socket.prepare(Buffer.from(request));
     return { socket, isJson, framesSent: 0 };
   }
@@ -75,12 +101,7 @@ export class WebSocketFuzzTarget implements FuzzTarget {
   #prepareFrame(client: Client): void {
     const random = this.#random;
     const { socket, isJson } = client;
-    client.framesSent++;
-    // sometimes a list of messages
-    const content = random.chance(0.1)
-      ? Array.from({ length: random.below(6) }, () => message(this.#values))
-      : message(this.#values);
-    let payload: Buffer = isJson ? Buffer.from(jsonOf(content, random)) : packr.pack(content);
+    let payload = this.#protocol.payload(this.#values, isJson, client.framesSent++ === 0);
     if (random.chance(0.005)) payload = Buffer.from(this.#values.word().repeat(random.below(20)));
     else if (random.chance(0.04)) payload = mutateBytes(payload, random);
     // rarely the wrong opcode for the encoding

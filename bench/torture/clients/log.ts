@@ -1,6 +1,6 @@
 /** Records the events of one reader, and remembers which messages it got, so that the run can wait for the missing ones. */
 
-import type { GapReason, WireMessage } from '../../../lib/wire/client.js';
+import type { GapReason } from '../../../lib/wire/client.js';
 import { entryOf, hashOf } from '../../../test/sim/checkers/history.js';
 import type { HistoryFile } from '../harness/recorder.js';
 import type { ReaderPlan } from './plan.js';
@@ -90,10 +90,10 @@ export class ReaderRecorder {
     if (this.#subscribed.size === this.channels.length) this.#onSubscribed();
   }
 
-  message({ channel, data, position }: Pick<WireMessage, 'channel' | 'data' | 'position'>): void {
+  message({ channel, data, position }: { channel: string; data: unknown; position?: string }): void {
     const payload = data as Payload;
     // The library's positions cover all that the reader has. Only those of other clients begin with the message's own entry.
-    const at = this.#isWithoutLibrary ? entryOf(position) : undefined;
+    const at = this.#isWithoutLibrary && position !== undefined ? entryOf(position) : undefined;
     this.#file.record({
       kind: 'callback',
       client: this.plan.client,
@@ -117,6 +117,11 @@ export class ReaderRecorder {
     this.counts.gaps++;
     const where = position === undefined ? {} : { position };
     this.#file.record({ kind: 'gap', client: this.plan.client, ch, reason, ...where });
+  }
+
+  /** Centrifugo's clients learn neither the reason for a gap nor where it ends. */
+  notRecovered(ch: string): void {
+    this.gap(ch, 'unknown');
   }
 
   state(state: string, reason: string): void {

@@ -1,6 +1,6 @@
 /** What the clients of a process do: which channels they read, over which transport, and what they publish. */
 
-/** Those that begin with `library` use the client library, the others speak the protocol themselves. */
+/** Those that begin with `library` use the client library, and `centrifugo` that of Centrifugo. The others speak the protocol themselves. */
 export const TRANSPORTS = [
   'library',
   'library-sse',
@@ -10,6 +10,8 @@ export const TRANSPORTS = [
   'sse',
   'ndjson',
   'poll',
+  'centrifugo-json',
+  'centrifugo-protobuf',
 ] as const;
 export type Transport = (typeof TRANSPORTS)[number];
 

@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { exposeToParent } from '../../harness/remote.js';
 import { HistoryFile } from '../harness/recorder.js';
 import { Addresses } from './addresses.js';
+import { readWithCentrifuge } from './centrifugo-reader.js';
 import { poll, readStream } from './http-readers.js';
 import { readWithLibrary } from './library-reader.js';
 import { ReaderRecorder } from './log.js';
@@ -120,6 +121,9 @@ function startReader(recorder: ReaderRecorder, urls: readonly string[], firstUrl
       return readStream(recorder, addresses);
     case 'poll':
       return poll(recorder, addresses);
+    case 'centrifugo-json':
+    case 'centrifugo-protobuf':
+      return readWithCentrifuge(recorder, addresses);
   }
 }
 

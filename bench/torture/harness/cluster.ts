@@ -90,7 +90,13 @@ export class TortureCluster {
     const { options, onDisk = false, isVerbose } = this.#settings;
     const path = join(this.#directory, name);
     const storage = onDisk ? ['--data', path] : ['--key-file', `${path}.key`];
-    const allOptions = [...storage, ...seeds, ...options, ...extraOptions];
+    const allOptions = [
+      ...storage,
+      ...seeds,
+      ...(release === undefined ? ['--centrifugo'] : []),
+      ...options,
+      ...extraOptions,
+    ];
     const node = await TortureNode.start({ place, options: allOptions, release, isVerbose });
     this.nodes.set(name, node);
     this.namesById.set(node.id, name);

@@ -1,0 +1,36 @@
+/** A reader with Centrifugo's own JavaScript client, in JSON or Protobuf. It reaches the nodes in turn, as through a load balancer. */
+import { Centrifuge } from 'centrifuge';
+import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
+import { WebSocket } from 'ws';
+import type { Addresses } from './addresses.js';
+import type { ReaderRecorder } from './log.js';
+
+export function readWithCentrifuge(recorder: ReaderRecorder, addresses: Addresses): void {
+  const isJson = recorder.plan.transport === 'centrifugo-json';
+  class BalancedSocket extends WebSocket {
+    constructor(_url: string, protocol?: string) {
+      super(`${addresses.next().replace(/^http/, 'ws')}/connection/websocket`, protocol);
+    }
+  }
+  const options = { websocket: BalancedSocket, minReconnectDelay: 50, maxReconnectDelay: 1_000 };
+  const client = new (isJson ? Centrifuge : (ProtobufCentrifuge as unknown as typeof Centrifuge))(
+    'ws://nodes',
+    options,
+  );
+  client.on('connected', () => recorder.state('connected', '?'));
+  client.on('connecting', ({ code, reason }) => recorder.state('connecting', `${code} ${reason}`));
+  client.on('disconnected', ({ code, reason }) => recorder.state('closed', `${code} ${reason}`));
+  for (const channel of recorder.channels) {
+    client
+      .newSubscription(channel, { minResubscribeDelay: 50, maxResubscribeDelay: 1_000 })
+      .on('subscribed', ({ wasRecovering, recovered }) => {
+        if (wasRecovering && !recovered) recorder.notRecovered(channel);
+        recorder.subscribed(channel, recovered);
+      })
+      .on('publication', ({ data }) =>
+        recorder.message({ channel, data: isJson ? data : JSON.parse(Buffer.from(data).toString()) }),
+      )
+      .subscribe();
+  }
+  client.connect();
+}
