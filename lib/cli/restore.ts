@@ -40,7 +40,7 @@ export async function runRestore(
   }
   const command = `halod start --data ${data} --cluster ${backup.cluster} --slots ${backup.slots}`;
   if (options.json) printJson({ data, cluster: backup.cluster, slots: backup.slots });
-  else printLine(`restored ${file} to ${data}; now start the node: ${command}`);
+  else printLine(`restored ${file} to ${data}; now start the node on that directory, for example: ${command}`);
   return EXIT.done;
 }
 

@@ -59,6 +59,8 @@ export interface AboutMessage {
   /** The id of the message that this one edits. */
   readonly replaces: string | undefined;
   readonly keep: boolean;
+  /** Only if the key is to be removed when the user has gone. */
+  readonly while?: 'connected';
 }
 
 /**

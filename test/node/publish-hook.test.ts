@@ -100,6 +100,15 @@ test('a schema checks and converts data, but not the removal of a key, and the h
   await t.throwsAsync(createNode({ channels: { room: { schema: {} as never } } }), { message: /Standard Schema/ });
 });
 
+test('the hook sees that a key is to be removed when its user has gone', async (t) => {
+  const seen: unknown[] = [];
+  const node = await startApp(t, { onPublish: (_who, _channel, _data, about) => void seen.push(about.while) });
+  const client = clientOf(t, [node.url]);
+  await client.publish('room', 1, { key: 'a' });
+  await client.publish('room', 2, { key: 'a', while: 'connected' });
+  t.deepEqual(seen, [undefined, 'connected']);
+});
+
 test('the schema and the hook see all data that readers get as a message', async (t) => {
   const seen: unknown[] = [];
   const validate = (value: unknown) => (typeof value === 'string' ? { value } : { issues: [{ message: 'no text' }] });

@@ -90,7 +90,7 @@ export class PublishHook {
       const keep = item.kind !== 'ephemeral';
       const isRemoval = key !== undefined && keep && data === null;
       const valid = schema === undefined || isRemoval ? undefined : await validate(schema, data);
-      const about = { id, key, replaces, keep };
+      const about = { id, key, replaces, keep, ...(item.while !== undefined && { while: 'connected' as const }) };
       const given = this.#isRemote && typeof item.data === 'string' ? new JsonText(item.data) : data;
       const changed = await this.#onPublish?.(who, channel, valid === undefined ? given : valid, about);
       if (changed instanceof Error) throw changed;
