@@ -3,7 +3,7 @@
 import type { GapReason } from '../../../lib/wire/client.js';
 import { entryOf, hashOf } from '../../../test/sim/checkers/history.js';
 import type { HistoryFile } from '../harness/recorder.js';
-import type { ReaderPlan } from './plan.js';
+import { NOT_RECOVERED, type ReaderPlan } from './plan.js';
 
 /** The data of every message: its publisher, its number among the publisher's messages to the channel, and random text. */
 export interface Payload {
@@ -18,10 +18,12 @@ export function payloadHash({ p, n, x }: Payload): string {
 
 /** The numbers of a publisher's messages that a reader has: all up to `#allUpTo`, and the later ones in `#later`. */
 class ReceivedNumbers {
+  highest = 0;
   #allUpTo = 0;
   readonly #later = new Set<number>();
 
   add(n: number): void {
+    this.highest = Math.max(this.highest, n);
     if (n > this.#allUpTo) this.#later.add(n);
     while (this.#later.delete(this.#allUpTo + 1)) this.#allUpTo++;
   }
@@ -43,6 +45,8 @@ export class ReaderRecorder {
   readonly #subscribed = new Set<string>();
   /** By `<channel> <publisher>`. */
   readonly #received = new Map<string, ReceivedNumbers>();
+  /** Channels in which Centrifugo's client has skipped messages. */
+  readonly #unrecovered = new Set<string>();
   #onSubscribed!: () => void;
 
   constructor(plan: ReaderPlan, file: HistoryFile) {
@@ -121,7 +125,9 @@ export class ReaderRecorder {
 
   /** Centrifugo's clients learn neither the reason for a gap nor where it ends. */
   notRecovered(ch: string): void {
-    this.gap(ch, 'unknown');
+    this.counts.gaps++;
+    this.#unrecovered.add(ch);
+    this.#file.record({ kind: 'gap', client: this.plan.client, ch, reason: NOT_RECOVERED });
   }
 
   state(state: string, reason: string): void {
@@ -133,6 +139,7 @@ export class ReaderRecorder {
   }
 
   has(channel: string, publisher: string, n: number): boolean {
-    return this.#received.get(`${channel} ${publisher}`)?.has(n) ?? false;
+    const received = this.#received.get(`${channel} ${publisher}`);
+    return received !== undefined && (received.has(n) || (this.#unrecovered.has(channel) && n < received.highest));
   }
 }

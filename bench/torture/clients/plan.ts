@@ -1,4 +1,5 @@
 /** What the clients of a process do: which channels they read, over which transport, and what they publish. */
+import type { GapReason } from '../../../lib/wire/client.js';
 
 /** Those that begin with `library` use the client library, and `centrifugo` that of Centrifugo. The others speak the protocol themselves. */
 export const TRANSPORTS = [
@@ -14,6 +15,9 @@ export const TRANSPORTS = [
   'centrifugo-protobuf',
 ] as const;
 export type Transport = (typeof TRANSPORTS)[number];
+
+/** The reason of a gap that Centrifugo's client has reported. */
+export const NOT_RECOVERED = 'not recovered' as GapReason;
 
 /** The secrets of nodes that require credentials. */
 export interface Secrets {

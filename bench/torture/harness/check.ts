@@ -10,8 +10,9 @@ import type { Figure } from '../../harness/figures.js';
 export async function checkFiles(
   files: readonly string[],
   onEvent: (event: HistoryEvent) => void = () => {},
+  excusedReasons: readonly string[] = [],
 ): Promise<HistoryVerdict> {
-  const checker = new HistoryChecker({});
+  const checker = new HistoryChecker({ excusedReasons });
   for (const file of files) {
     for await (const line of createInterface({ input: createReadStream(file) })) {
       const event = parseEvent(line);

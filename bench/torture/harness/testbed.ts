@@ -2,6 +2,7 @@
  * The environment in which a scenario runs: a network, a cluster on it, client processes, and a directory of history
  * files. `close` removes all of it.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import type { HistoryEvent } from '../../../test/sim/checkers/history.js';
 import type { HistoryVerdict } from '../../../test/sim/checkers/verdict.js';
 import { type Remote, type RemoteProcess, startRemote } from '../../harness/remote.js';
 import type { ClientsSetup } from '../clients/plan.js';
+import { NOT_RECOVERED } from '../clients/plan.js';
 import type { ClientProcess } from '../clients/process.js';
 import { checkFiles } from './check.js';
 import { TortureCluster } from './cluster.js';
@@ -55,6 +57,8 @@ export class TortureTestbed {
   readonly #files: string[] = [];
   /** Of every node. */
   readonly #options: string[];
+  /** A Centrifugo client that reaches a node without its last messages cannot wait for them, and rightly reports a gap. */
+  #mayHaveSplit = false;
 
   private constructor({ network, options = ENDLESS_HISTORY, onDisk }: TortureTestbedSettings) {
     this.network = network === 'loopback' ? new LoopbackNetwork() : bestNetwork();
@@ -98,6 +102,7 @@ export class TortureTestbed {
   /** `nodes`: the names of those that have the fault. */
   recordFault(fault: string, ...nodes: readonly string[]): void {
     this.#history.record({ kind: 'fault', fault, nodes });
+    this.#mayHaveSplit ||= !['kill', 'restarted', 'drain', 'join', 'leave'].includes(fault);
     this.onFault?.(fault, nodes);
   }
 
@@ -126,7 +131,7 @@ export class TortureTestbed {
   async checkHistories(onEvent?: (event: HistoryEvent) => void): Promise<HistoryVerdict> {
     await Promise.all(this.clients.map((clients) => clients.stopRecording()));
     this.#history.flush();
-    return checkFiles(this.#files, onEvent);
+    return checkFiles(this.#files, onEvent, this.#mayHaveSplit ? [NOT_RECOVERED] : []);
   }
 
   async close(): Promise<void> {
