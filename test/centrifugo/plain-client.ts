@@ -38,10 +38,11 @@ export class PlainClient {
     url: string,
     encoding: ProtocolEncoding = 'json',
     headers: Record<string, string> = {},
+    query = '',
   ) {
     this.#encoding = encoding;
     const protocols = encoding === 'json' ? [] : ['centrifuge-protobuf'];
-    this.ws = new WebSocket(`${url.replace(/^http/, 'ws')}/connection/websocket`, protocols, { headers });
+    this.ws = new WebSocket(`${url.replace(/^http/, 'ws')}/connection/websocket${query}`, protocols, { headers });
     this.ws.on('message', (frame: Buffer) => this.replies.push(...readReplies(frame, encoding)));
     this.ws.on('close', (code, reason) => (this.closed = { code, reason: reason.toString() }));
     this.ws.on('error', () => undefined);

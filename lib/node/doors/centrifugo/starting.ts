@@ -1,4 +1,5 @@
 /** Starts the subscription of a Centrifugo client in its session, from where the client was. */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { After } from '../../../wire/client.js';
 import { HalodError } from '../../../wire/errors.js';
 import { checkChannel } from '../../../wire/names.js';
@@ -13,6 +14,9 @@ type Request = CommandOf<'subscribe'>;
 
 /** In the `flag` of a request: the client wants an error in place of `recovered: false`. */
 const REJECT_UNRECOVERED = 2;
+/** Clients wait 5 s for a reply, and the last attempt may take 1.5 s (`FEED_TIMES.startWaitMs`). */
+const SEARCH_WAIT_MS = 2_500;
+const SEARCH_RETRY_MS = 250;
 
 /** Returns the result for the reply, which must be sent at once. @throws HalodError if the subscription has ended meanwhile */
 export type TakeResult = () => SubscribeResult;
@@ -55,7 +59,13 @@ export async function start(
     return answer.recovered;
   };
   const isRecovering = after !== 'now';
-  const isRecovered = (await startAt(after ?? 'now')) && after !== null;
+  const giveUpAt = performance.now() + SEARCH_WAIT_MS;
+  let isRecovered = (await startAt(after ?? 'now')) && after !== null;
+  // without a gap, the owner is still searching for the client's last messages, as it may just after a partition
+  while (isRecovering && after !== null && !isRecovered && !subscription.isCut && performance.now() < giveUpAt) {
+    await delay(SEARCH_RETRY_MS, undefined, { ref: false });
+    isRecovered = await startAt(after);
+  }
   if (isRecovering && !isRecovered) {
     if ((request.flag ?? 0) & REJECT_UNRECOVERED) throw new HalodError('gap');
     if (after !== null) await startAt('now');

@@ -77,6 +77,11 @@ export class ChannelSubscription {
     return this.#state.at;
   }
 
+  /** Whether messages are missing after those that wait. */
+  get isCut(): boolean {
+    return 'isCut' in this.#state && this.#state.isCut;
+  }
+
   /** Whether the client comes back to this interrupted subscription where it was, so that it can get the messages that wait. */
   continuesAt({ epoch, offset = 0 }: CommandOf<'subscribe'>): boolean {
     const state = this.#state;

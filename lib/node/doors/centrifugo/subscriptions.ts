@@ -218,6 +218,8 @@ export class ClientSubscriptions implements SubscriptionOwner {
 
   onClosed(): void {
     this.#tokens?.clear();
+    for (const subscription of this.#byChannel.values()) subscription.end();
+    this.#byChannel.clear();
   }
 
   // from the session, so nothing here may call the core
