@@ -102,7 +102,7 @@ export class TortureTestbed {
   /** `nodes`: the names of those that have the fault. */
   recordFault(fault: string, ...nodes: readonly string[]): void {
     this.#history.record({ kind: 'fault', fault, nodes });
-    this.#mayHaveSplit ||= !['kill', 'restarted', 'drain', 'join', 'leave'].includes(fault);
+    this.#mayHaveSplit ||= nodes.length > 1 || !['kill', 'restarted', 'drain', 'join', 'leave'].includes(fault);
     this.onFault?.(fault, nodes);
   }
 

@@ -4,13 +4,7 @@ import { historyPlace } from '../../../wire/after.js';
 import { type Entry, positionAfter } from '../../../wire/entry.js';
 import { HalodError } from '../../../wire/errors.js';
 import { LIMITS } from '../../../wire/limits.js';
-import {
-  EMPTY_POSITION,
-  formatPosition,
-  mergePositions,
-  type Position,
-  parsePosition,
-} from '../../../wire/position.js';
+import { formatPosition, mergePositions, type Position, parsePosition } from '../../../wire/position.js';
 import type { Presence } from '../../../wire/queries.js';
 import { readHistory } from '../../core-queries.js';
 import type { NodeContext } from '../../node-context.js';
@@ -47,9 +41,7 @@ export function keepsHistory({ core }: NodeContext, channel: string): boolean {
 
 /** The position after the channel's newest entry. @throws HalodError */
 export async function readTop(context: NodeContext, channel: string): Promise<Position> {
-  // no message is before the empty position, so the answer is short
-  const place = historyPlace({ before: formatPosition(EMPTY_POSITION) });
-  return (await readHistory(context, channel, place, 1)).position;
+  return (await readHistory(context, channel, 'now', 1)).position;
 }
 
 /** @throws HalodError `gap` if messages after `since` are missing, `not-acceptable` if the channel keeps no history */
