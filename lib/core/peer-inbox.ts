@@ -21,7 +21,7 @@ export class PeerInbox {
     if (number < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (number < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
     if (number >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
-    if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message), now);
+    if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
     if (number >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
     this.#onRouting(from, decodeRouting(message), now);
   }

@@ -12,12 +12,13 @@ import { SeededRandom } from '../sim/world-random.js';
 test('the longer the oldest work has waited, the more of it a turn does, up to a limit', (t) => {
   const slices = new Slices(() => undefined);
   const backlog = new PresenceBacklog(slices, () => undefined);
-  for (let i = 0; i < 1_000; i++) backlog.add([100], 0, 0);
+  let done = 0;
+  for (let i = 0; i < 1_000; i++) backlog.addStep(() => done++, 100, 0);
   const turnsWorth = [0, 500, 60_000].map((now) => {
     slices.run(now);
-    const before = backlog.done;
+    const before = done;
     slices.run(now);
-    return (100 * (backlog.done - before)) / COST_PER_TURN;
+    return (100 * (done - before)) / COST_PER_TURN;
   });
   t.deepEqual(turnsWorth, [1, 3, STRETCH_MAX]);
 });
@@ -43,7 +44,13 @@ class BusyOwner {
   } as unknown as PresenceParts);
 
   watch(channel: string, version: string, now: number): void {
-    this.presence.onMessage('peer' as NodeId, { type: 'watch', items: [{ channel, version }] }, now);
+    this.#slices.setTime(now);
+    this.presence.onMessage('peer' as NodeId, { type: 'watch', items: [{ channel, version }] });
+  }
+
+  tick(now: number): void {
+    this.#slices.setTime(now);
+    this.presence.tick(now);
   }
 
   catchUp(now: number): void {
@@ -73,7 +80,7 @@ test('a lease does not expire while its renewal waits in the backlog', (t) => {
   owner.catchUp(0);
   for (let i = 0; i < 1_000; i++) owner.watch(`other${i}`, '', PRESENCE_TIMES.renewMs);
   owner.watch('room', owner.rosters[0]!.version, PRESENCE_TIMES.renewMs);
-  owner.presence.tick(PRESENCE_TIMES.leaseMs);
+  owner.tick(PRESENCE_TIMES.leaseMs);
   owner.catchUp(PRESENCE_TIMES.leaseMs);
   t.is(owner.rosters.filter(({ channel }) => channel === 'room').length, 1);
 });

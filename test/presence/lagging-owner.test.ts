@@ -32,10 +32,10 @@ function lag(cluster: TestCluster, node: TestNode): void {
     while (cluster.now < until) yield COST_PER_TURN;
   }
   const { add } = PresenceBacklog.prototype;
-  PresenceBacklog.prototype.add = function (steps, now, budget) {
+  PresenceBacklog.prototype.add = function (steps, budget) {
     PresenceBacklog.prototype.add = add;
-    this.add(work(), now, budget);
-    this.add(steps, now, budget);
+    this.add(work(), budget);
+    this.add(steps, budget);
   };
   // each batch adds to the backlog
   cluster.now += PRESENCE_TIMES.batchMs;

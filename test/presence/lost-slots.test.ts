@@ -1,6 +1,7 @@
 /** A node loses many slots to one that has not followed them, and passes on what its app knows. */
 import test from 'ava';
 import { type ObserverParts, PresenceObserver } from '../../lib/core/presence/observer.js';
+import { PresenceBacklog } from '../../lib/core/presence/presence-backlog.js';
 import type { RosterReader } from '../../lib/core/presence/roster-view.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
 import { Slices } from '../../lib/core/slices.js';
@@ -23,12 +24,13 @@ function ownManySlots() {
     channels: { copies: { servedSlots: () => (owner === 'me' ? SLOTS : []) } },
     directory: { successorsOf: () => [] },
     views: { watch: (reader: RosterReader) => void readers.set(reader.channel, reader) },
-    backlog: { handledUpTo: (now: number) => now },
+    backlog: new PresenceBacklog(slices, () => {}),
     ports: { wallNow: () => 0 },
   };
   const observer = new PresenceObserver(parts as unknown as ObserverParts, 0);
   observer.onTable(0);
-  observer.tick(PRESENCE_TIMES.repairMs);
+  slices.setTime(PRESENCE_TIMES.repairMs);
+  observer.tick(slices.now);
   const queue = observer.addReceiver(() => {});
   const list = (slot: number, ...users: string[]): void => {
     const members = users.map((user) => ({ user }));
@@ -37,7 +39,7 @@ function ownManySlots() {
     readers.get(channel)!.session.send({ type: 'members', channel, version: '', complete: true, members, ...counts });
   };
   for (const slot of SLOTS) {
-    observer.observe(String(slot), false, 0);
+    observer.observe(String(slot), false);
     list(slot, 'alice');
   }
   const loseAll = (): void => {
@@ -45,7 +47,8 @@ function ownManySlots() {
     observer.onTable(10_000);
   };
   const toldOf = (slot: number) => {
-    observer.tick(10_000 + PRESENCE_TIMES.repairMs);
+    slices.setTime(10_000 + PRESENCE_TIMES.repairMs);
+    observer.tick(slices.now);
     return sent.flatMap((message) => (message.type === 'told' && message.slot === slot ? message.channels : []));
   };
   return { slices, queue, list, loseAll, toldOf };

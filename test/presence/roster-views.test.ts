@@ -11,16 +11,18 @@ import type { NodeId } from '../../lib/wire/ids.js';
 /** Returns the times of the requests in the first 20 s. `alsoAt` runs every 50 ms. */
 function requestTimes(isObserver: boolean, alsoAt = (_views: RosterViews, _now: number): void => {}): number[] {
   const times: number[] = [];
-  let now = 0;
+  const slices = new Slices(() => undefined);
   const parts = {
     self: 'me',
+    slices,
     placement: { slotOf: () => 0, ownerOf: () => 'owner' },
-    send: () => void times.push(now),
+    send: () => void times.push(slices.now),
   };
   const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
-  views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '', now);
-  for (now = 50; now <= 20_000; now += 50) {
-    Array.from(views.askAgain(now, () => now));
+  views.watch({ channel: 'room', isObserver, session: { send: () => {} } }, '');
+  for (let now = 50; now <= 20_000; now += 50) {
+    slices.setTime(now);
+    Array.from(views.askAgain(now));
     alsoAt(views, now);
   }
   return times;
@@ -31,24 +33,25 @@ test('a request for a client is repeated after ever longer waits', (t) => {
 });
 
 test('a node that only follows a channel asks again when it is asked to follow, but not each time', (t) => {
-  const follow = (views: RosterViews, now: number) =>
-    void (now >= 6_000 && now < 7_000 && views.askIfMoved('room', now));
+  const follow = (views: RosterViews, now: number) => void (now >= 6_000 && now < 7_000 && views.askIfMoved('room'));
   t.deepEqual(requestTimes(true, follow), [0, 6_000, 6_500]);
 });
 
 test('a node asks itself again for a channel that comes back from an owner that never answered', (t) => {
   const asked: string[] = [];
   let owner = 'me';
+  const slices = new Slices(() => undefined);
   const parts = {
     self: 'me',
+    slices,
     placement: { slotOf: () => 0, ownerOf: () => owner },
     send: (to: string) => void asked.push(to),
   };
   const views = new RosterViews(parts as unknown as PresenceParts, {} as PresenceQueries);
-  views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '', 0);
+  views.watch({ channel: 'room', isObserver: true, session: { send: () => {} } }, '');
   const roster = { channel: 'room', version: '1', settled: true, users: [], count: 0, anonymous: 0 };
-  views.onMessage('me' as NodeId, { type: 'roster', ...roster }, 0);
-  for (owner of ['other', 'me']) Array.from(views.askNewOwners(() => 1_000));
+  views.onMessage('me' as NodeId, { type: 'roster', ...roster });
+  for (owner of ['other', 'me']) Array.from(views.askNewOwners());
   t.deepEqual(asked, ['me', 'me']);
 });
 

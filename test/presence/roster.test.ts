@@ -1,6 +1,7 @@
 /** Reports that come in parts. */
 import test from 'ava';
 import { LocalReaders } from '../../lib/core/presence/local-readers.js';
+import { PresenceBacklog } from '../../lib/core/presence/presence-backlog.js';
 import { ReaderStates } from '../../lib/core/presence/reader-states.js';
 import { Roster, type RosterReport } from '../../lib/core/presence/roster.js';
 import { PRESENCE_TIMES } from '../../lib/core/presence/times.js';
@@ -24,7 +25,7 @@ function createRoom() {
       slices,
       newVersion: () => `v${nextVersion()}`,
       streamsComeUntil: () => 0,
-      handledUpTo: (now) => now,
+      backlog: new PresenceBacklog(slices, () => {}),
       send: toWatcher,
     },
     0,
@@ -51,6 +52,7 @@ function createRoom() {
   const finish = (local: LocalReaders, afterPart = () => {}) => {
     for (let parts = 0; parts < 20; parts++) {
       clock.now += PRESENCE_TIMES.leaseMs;
+      slices.setTime(clock.now);
       roster.sendDue(clock.now);
       afterPart();
       local.report(clock.now, toOwner);

@@ -16,7 +16,7 @@ test('a stream that comes after a long pause still keeps a new roster from settl
     slices,
     send: () => {},
     peerReaders: { peersOf: () => [] },
-    backlog: { handledUpTo: (now: number) => now },
+    backlog: { handledUpTo: Number.POSITIVE_INFINITY },
     placement: { slotOf: () => 0 },
   };
   const rosters = new Rosters(parts as unknown as PresenceParts);
@@ -40,7 +40,7 @@ test('a slot that is lost and comes back has new rosters at once, however many i
     slices: new Slices(() => undefined),
     send: () => {},
     peerReaders: { peersOf: () => [] },
-    backlog: { handledUpTo: (now: number) => now },
+    backlog: { handledUpTo: Number.POSITIVE_INFINITY },
     placement: { slotOf: () => 0 },
     channels: { serves: () => serves },
   };

@@ -9,10 +9,10 @@ export const LOW_LIMITS: readonly Edit[] = [
   { file: 'core/feed/catch-up', find: 'COST.item', replace: '500' },
   { file: 'core/presence/local-readers', find: 'PART = LIMITS.presenceReportUsers', replace: 'PART = 1' },
   { file: 'core/audience', find: 'shareOfWrite * COST.send', replace: 'shareOfWrite * 1_000' },
-  { file: 'core/presence/presence', find: 'COST.channel) + COST.item', replace: 'COST.channel) + 1_000' },
-  { file: 'core/presence/presence', find: 'channels) + COST.item', replace: 'channels) + 1_000' },
+  { file: 'core/presence/reports', find: 'COST.channel) + COST.item', replace: 'COST.channel) + 1_000' },
+  { file: 'core/presence/presence', find: 'COST.item * users', replace: '1_000 * users' },
   // a simulated turn takes no time, so the work rests between its slices, and other things happen meanwhile
   { file: 'core/slices', find: 'now + tookMs + ', replace: 'now + 5 + ' },
   { file: 'core/audience', find: '() => this.#deliverAll()', replace: '() => this.#deliverAll(), () => true' },
-  { file: 'core/presence/presence', find: '() => this.#finishAll()', replace: '() => this.#finishAll(), () => true' },
+  { file: 'core/presence/reports', find: '() => this.#finishAll()', replace: '() => this.#finishAll(), () => true' },
 ];

@@ -310,12 +310,12 @@ export class Feeds {
   }
 
   #openLocal(feed: Feed): void {
-    const { self, localReads, presence, slices } = this.#parts;
+    const { self, localReads, presence } = this.#parts;
     const { channel, slot } = feed;
     this.#enter(feed, { kind: 'local', tenure: this.#tenures.of(slot, self) });
     feed.beginLocal(localReads.head(channel), localReads.hasEnded(channel), () => void this.#toRevisit.add(feed));
     this.#catchUp.onEstablished(feed);
-    if (feed.interruptedAt >= 0) presence.onFeedMovedHere(channel, slices.now);
+    if (feed.interruptedAt >= 0) presence.onFeedMovedHere(channel);
   }
 
   /** Gives up the feed's source. The feed is opened again after `waitMs`. */

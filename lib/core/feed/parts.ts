@@ -14,6 +14,6 @@ export interface FeedParts extends Pick<Basics, 'self' | 'slices'> {
   readonly remoteReads: RemoteReads;
   readonly presence: {
     isTracked(channel: string): boolean;
-    onFeedMovedHere(channel: string, now: number): void;
+    onFeedMovedHere(channel: string): void;
   };
 }

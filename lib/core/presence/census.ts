@@ -9,7 +9,7 @@ import type { ClientReader, NodeReaders, PresenceResult } from './types.js';
 
 const NO_LIMITS = { listed: Number.POSITIVE_INFINITY, named: Number.POSITIVE_INFINITY };
 
-/** Leaves out other nodes, the app itself, and polls that do not wait. */
+/** False for other nodes, the app itself, and polls that do not wait. */
 export function isVisibleClient(reader: object): reader is ClientReader {
   return 'session' in reader && !(reader as ClientReader).session.isHidden;
 }

@@ -9,7 +9,7 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import { COST } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 
-/** Users and channels together, so that mass leaving takes little memory. Beyond it, a poll only counts if `track` finds it open. */
+/** The most users and channels, together, that are remembered. Beyond that, a poll is only reported if it is open when `track` comes. */
 export const ENDED_READERS_MAX = 20_000;
 
 export interface EndedReader {
@@ -49,7 +49,7 @@ export class EndedReaders {
     return [...(this.#channels.get(channel)?.values() ?? [])].filter(({ goneAt }) => now < goneAt);
   }
 
-  /** The same, and removes the channel. */
+  /** Like `of`, but also forgets them. */
   take(channel: string, now: number): EndedReader[] {
     const ended = this.of(channel, now);
     this.#userCount -= this.#channels.get(channel)?.size ?? 0;

@@ -1,7 +1,7 @@
 /**
  * The events that one receiver, the app's listeners or its URL, has not accepted yet. The receiver takes one batch at a time, so
- * events arrive in order. The queue needs no limit: while it is long, two events about one subject cancel each other, so it holds
- * about one for each user who is there now, and one for each who was there when the receiver stopped accepting.
+ * events arrive in order. The queue needs no limit, because a join and a leave of one user cancel each other while it is long. So it
+ * holds about one event for each user who is there now, and one for each who was there when the receiver stopped accepting.
  */
 import type { Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -41,9 +41,9 @@ export class EventQueue {
   /** All events of the three collections below, by channel and subject, the oldest first. */
   readonly #unconfirmed = new Map<string, Map<string, QueuedEvent[]>>();
   readonly #waiting = new Set<QueuedEvent>();
-  /** The first one is with the receiver. */
+  /** The first batch is the one that the receiver has taken, or takes next. */
   readonly #batches: Batch[] = [];
-  /** When to offer each of them again. */
+  /** Events that the app has refused, and when to offer each again. */
   readonly #refused = new Map<QueuedEvent, number>();
   readonly #slotsToSnapshot = new Set<Slot>();
   /** After a snapshot was not accepted, the next one waits until then. 0 otherwise. */
@@ -61,9 +61,10 @@ export class EventQueue {
   add(event: SubjectEvent, isCorrection: boolean): void {
     const queued: QueuedEvent = { ...event, isCorrection, refusals: 0 };
     const last = this.#eventsAbout(queued).at(-1);
-    // a user who comes and goes all the time must not delay the events of others
+    // in a long queue an event cancels the previous one, so that a user who comes and goes all the time does not delay others
     const isLong = this.#waiting.size >= LIMITS.webhookEventsPerRequestMax;
-    if (last !== undefined && (this.#refused.has(last) || (isLong && this.#waiting.has(last)))) {
+    const mayCancel = (earlier: QueuedEvent) => this.#refused.has(earlier) || (isLong && this.#waiting.has(earlier));
+    if (last !== undefined && mayCancel(last)) {
       this.#remove(last);
       if (!isCorrection && !last.isCorrection) return;
       queued.isCorrection = true;
@@ -117,7 +118,7 @@ export class EventQueue {
 
   tick(now: number): void {
     if (now < this.#retryAt) return;
-    // this looks at all refused events, so it does not run for each of them
+    // each run looks at all refused events, so runs are a fixed time apart
     this.#retryAt = now + PRESENCE_TIMES.refusedMs;
     for (const [queued, retryAt] of this.#refused) {
       if (now < retryAt) continue;
@@ -196,6 +197,7 @@ export class EventQueue {
     this.#retryAt = Math.min(this.#retryAt, this.#snapshotsPausedUntil);
   }
 
+  /** The event is offered again later, unless a newer one about its subject replaces it, or only a snapshot can help. */
   #onRefused(queued: QueuedEvent, now: number): void {
     const events = this.#eventsAbout(queued);
     if (!events.includes(queued)) return;

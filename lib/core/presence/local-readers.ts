@@ -1,4 +1,7 @@
-/** The clients that read one channel through this node, kept only while the owner of the channel asks for reports. */
+/**
+ * The clients that read one channel through this node, and the reports about them to the channel's owner. A complete report is followed
+ * by reports of changes, each of which names the version of the one before.
+ */
 
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -12,7 +15,7 @@ import type { ClientReader, ConnectionEnd } from './types.js';
 
 type Send = (to: NodeId, message: PresenceMessage) => void;
 
-/** A larger report is made in parts, between which other channels are served. */
+/** A report of more users is sent in parts of this size, between which other channels are served. */
 const PART = LIMITS.presenceReportUsers;
 
 interface LocalUser {
@@ -24,43 +27,55 @@ interface LocalUser {
 
 export class LocalReaders {
   readonly channel: string;
-  /** The owner that asks for reports; '' before it is known. */
-  tracker = '' as NodeId;
-  /** Reports end at this time, unless the owner asks again. */
-  trackedUntil = 0;
+  /** The owner that has asked for reports, and until when. */
+  #owner = '' as NodeId;
+  #trackedUntil = 0;
   readonly #states: ReaderStates;
   readonly #nextVersion: () => number;
-  /** Readers that were there at the start, and are not counted yet. */
+  /** Readers that were there when the owner first asked. They are added to `#users` a part at a time. */
   readonly #uncounted: object[];
   readonly #users = new Map<string, LocalUser>();
-  /** The users that a complete report has yet to name, with those that are counted meanwhile; null if none is under way. */
+  /** The users that a complete report has yet to name, including any that are added meanwhile; null if none is under way. */
   #unsent: Iterator<string> | null = null;
   /** Users without a connection, and the time at which each counts as gone, earliest first. */
   readonly #leaving = new Map<string, number>();
   /** Number of anonymous readers with a connection. */
   #connectedAnonymous = 0;
-  /** The same times for anonymous readers without a connection. A new anonymous reader is taken for the first of them. */
+  /** When each anonymous reader without a connection counts as gone. A new anonymous reader is assumed to be the earliest of them. */
   readonly #leavingAnonymous = new Deque<number>();
-  /** A reader that has moved is counted by its new node. Until this time, one is reported even if none is left here, so the channel stays occupied. */
+  /** An anonymous reader has moved to another node. Until this time at least one is reported, so that the channel stays occupied. */
   #movedUntil: number | null = null;
   /** No reader without a connection counts as gone before this time. */
   #keepsLeavingUntil = 0;
   /** Version of the last report. Before the first one, a version that the owner cannot have. */
   #version: number;
-  /** Versions of the last complete report, and in the last request of the owner. */
   #completeVersion = Number.POSITIVE_INFINITY;
+  /** The version that the owner named in its last `track`. */
   #namedVersion = 0;
   /** Users who have come, changed or gone since the last report. */
   readonly #changed = new Set<string>();
   #reportedAnonymous = 0;
 
-  /** `readers`: all that the channel has now. It keeps the array. */
+  /** `readers`: all that the channel has now. This object empties the array. */
   constructor(channel: string, readers: object[], states: ReaderStates, nextVersion: () => number) {
     this.channel = channel;
     this.#uncounted = readers;
     this.#states = states;
     this.#nextVersion = nextVersion;
     this.#version = nextVersion();
+  }
+
+  get owner(): NodeId {
+    return this.#owner;
+  }
+
+  trackFor(owner: NodeId, until: number): void {
+    this.#owner = owner;
+    this.#trackedUntil = until;
+  }
+
+  isTrackedAt(now: number): boolean {
+    return now < this.#trackedUntil;
   }
 
   /** Number of anonymous readers, including those that may still come back. */
@@ -153,15 +168,15 @@ export class LocalReaders {
     const count = users.length + left.length;
     if (count === 0 && !wasSending && this.#anonymousCount === this.#reportedAnonymous) return 0;
     const after = this.#version;
-    send(this.tracker, { type: 'readers-changed', after, users, left, ...this.#nextHead() });
+    send(this.#owner, { type: 'readers-changed', after, users, left, ...this.#nextHead() });
     return count;
   }
 
   /** `version`: of the last report that the owner has. If it lacks later ones, begins a complete new one. */
   syncOwner(version: number, send: Send): void {
-    // the later reports may be on their way. If they are lost, the owner names the same version again
-    const mayHaveCrossed =
-      version >= this.#completeVersion && version < this.#version && version !== this.#namedVersion;
+    // The owner's request may have crossed the later reports on the link. If these are lost, it names the same version again.
+    const lacksOnlyChanges = version >= this.#completeVersion && version < this.#version;
+    const mayHaveCrossed = lacksOnlyChanges && version !== this.#namedVersion;
     this.#namedVersion = version;
     if (version === this.#version || mayHaveCrossed) return;
     this.count(PART);
@@ -171,7 +186,7 @@ export class LocalReaders {
     const users = this.#uncounted.length > 0 ? [] : this.#takePart().users;
     const head = this.#nextHead();
     this.#completeVersion = head.version;
-    send(this.tracker, { type: 'readers', users, ...head });
+    send(this.#owner, { type: 'readers', users, ...head });
   }
 
   /** Counts up to this many of the readers that were there at the start. Returns how many. */
@@ -179,13 +194,14 @@ export class LocalReaders {
     const readers = this.#uncounted.splice(Math.max(0, this.#uncounted.length - countMax));
     for (const reader of readers) {
       if (!isVisibleClient(reader)) continue;
-      // one that has gone meanwhile has been subtracted already
+      // an anonymous reader that has left meanwhile was subtracted then, so it is added all the same
       if (reader.session.user === '') this.#connectedAnonymous++;
       else if (reader.state !== 'gone') this.#addReader(reader);
     }
     return readers.length;
   }
 
+  /** Takes the users for one message: first those of a complete report that is under way, then changed ones. */
   #takePart(): { users: PresentUser[]; left: string[] } {
     const users: PresentUser[] = [];
     const left: string[] = [];
@@ -207,7 +223,7 @@ export class LocalReaders {
     return { users, left };
   }
 
-  /** What both kinds of report have. */
+  /** Begins the next version, and returns the fields that both kinds of report have. */
   #nextHead(): { channel: string; version: number; anonymous: number; hasMore?: true } {
     this.#version = this.#nextVersion();
     this.#reportedAnonymous = Math.max(0, this.#anonymousCount);

@@ -1,6 +1,6 @@
 /**
- * Sends the new owners of lost slots what the app knows, in `told` messages. These are created in slices, because a node may lose
- * 100,000 channels. A slot that is about to change has its turn at once, so its message shows it as it was when it was lost.
+ * Passes on what the app knows about the slots that this node has lost, in `told` messages to their new owners. Giving a slot up means
+ * to create that message. It is done in slices, because a node may lose 100,000 channels, but earlier if the slot is about to change.
  */
 import type { NodeId, Slot } from '../../wire/ids.js';
 import type { PresenceMessage } from '../../wire/presence.js';
@@ -24,11 +24,11 @@ export class LostSlots {
   readonly #giveUp: GiveUp;
   readonly #toGiveUp = new Map<Slot, Loss>();
   /**
-   * Messages for the new owners. They wait for the repair, because the table may change several times. `prepared`: the node that
-   * needs none, because it has followed the slot.
+   * Messages for the new owners. They wait until the table is stable, because it may change several times. `prepared`: if that node
+   * then owns the slot, it needs no message, because it has followed the slot.
    */
   readonly #toHandOver: { readonly told: Told; readonly prepared?: NodeId }[] = [];
-  /** Those that were sent a moment ago, and may get lost with their link. */
+  /** Messages that were sent a moment ago. They are sent again if their link breaks. */
   #handedOver: { readonly told: Told; readonly to: NodeId; readonly until: number }[] = [];
   readonly #giveUpRest: () => void;
 
@@ -83,7 +83,7 @@ export class LostSlots {
   #passOn(told: Told, prepared: NodeId | undefined): void {
     if (prepared === undefined) return void this.#toHandOver.push({ told });
     if (told.channels.length > 0) this.#toHandOver.push({ told, prepared });
-    // the last `follow` may be older than the last events
+    // the follower's last `follow` may be older than the last events, so it gets their subjects now
     for (const { channel, unconfirmed: subjects } of told.channels) {
       if (subjects.length > 0)
         this.#parts.send(prepared, { type: 'follow', channels: [channel], unconfirmed: [{ channel, subjects }] });

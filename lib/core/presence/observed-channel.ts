@@ -14,16 +14,16 @@ export interface ChannelListener {
 export class ObservedChannel implements RosterReader {
   readonly channel: string;
   readonly slot: Slot;
-  /** Messages to a reader go to its session, so here they come to `send`. */
+  /** A roster view sends to the `session` of each reader. This reader is its own session. */
   readonly session = this;
-  /** If another node owns the channel, this one follows it until then, unless the owner asks again. */
+  /** While another node owns the channel, this one follows it until this time. Each `follow` extends that. */
   followedUntil = 0;
   /** Since when it is known to have no readers and no waiting events; infinite while it may have some. */
   unneededSince = Number.POSITIVE_INFINITY;
   readonly #listener: ChannelListener;
   readonly #members = new Map<string, PresentMember>();
   #isOccupied = false;
-  /** It has too many users to list, so `#members` stays as it was. */
+  /** The channel has too many users to list, so `#members` stays as it was. */
   isUnlisted = false;
   #list: 'none' | 'incomplete' | 'complete' = 'none';
   /** The users in the first list were there before the app asked for events. */
@@ -44,7 +44,7 @@ export class ObservedChannel implements RosterReader {
     return !this.#isOccupied;
   }
 
-  /** Until then, a user who is not listed may still be there. */
+  /** Without a complete list, a user who is not listed may still be there. */
   get hasCompleteList(): boolean {
     return this.#list === 'complete' && !this.isUnlisted;
   }
@@ -81,8 +81,8 @@ export class ObservedChannel implements RosterReader {
     if (m.type === 'members') {
       this.isUnlisted = m.members === null;
       const present = new Set(m.members?.map(({ user }) => user));
-      const left =
-        m.complete && m.members !== null ? [...this.#members.keys()].filter((user) => !present.has(user)) : [];
+      const namesAll = m.complete && m.members !== null;
+      const left = namesAll ? [...this.#members.keys()].filter((user) => !present.has(user)) : [];
       this.#apply(m.members ?? [], left, m.count + m.anonymous);
       if (this.#list !== 'complete') this.#list = m.complete ? 'complete' : 'incomplete';
     } else if (m.type === 'members-changed') {

@@ -1,7 +1,11 @@
 /**
- * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. The possible next
- * owners of a channel follow its roster (user list) too, and know which of its events the app has not accepted. docs/design/presence.md says
- * how the app's picture becomes right after each kind of fault.
+ * Tells the app who is online, only for channels that this node owns, so no two nodes emit the same event. docs/design/presence.md says
+ * how the app's picture becomes right after each kind of fault. It uses these words:
+ *
+ *   subject   what an event is about: a user in a channel, or whether the channel is occupied
+ *   follow    to keep the roster of a channel that this node may own next. The owner asks for that by announcing the channel
+ *   doubt     a subject about which the app may be wrong, for example because a former owner's event may not have reached it
+ *   repair    once the table is stable, the owner emits the present state of each doubt
  */
 import type { PresentMember } from '../../wire/client.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
@@ -24,35 +28,35 @@ type Follow = Extract<PresenceMessage, { type: 'follow' }>;
 const CHANNELS_PER_TICK = 200;
 
 export interface ObserverParts extends PresenceParts {
-  readonly views: Pick<RosterViews, 'watch' | 'unwatch' | 'askIfMoved'>;
-  readonly rosters: Pick<Rosters, 'isReported'>;
-  /** Sends another node the rosters of channels that this node owns, and their changes from then on. */
-  sendRosters(to: NodeId, channels: readonly string[], now: number): void;
+  readonly views: RosterViews;
+  readonly rosters: Rosters;
 }
 
 export class PresenceObserver {
   readonly #parts: ObserverParts;
   readonly #queues: EventQueue[] = [];
   readonly #slots = new Map<Slot, Map<string, ObservedChannel>>();
-  /** Subjects about which the app may be wrong, and that are in no queue, each as it was last seen. */
+  /** By channel and subject, the doubts for which no queue has an event, each with the member as it was last seen. */
   readonly #doubts = new Map<ObservedChannel, Map<string, PresentMember>>();
   /** Channels about which the next owners need a new `follow`. */
   readonly #toAnnounce = new Set<ObservedChannel>();
   readonly #announcements = new SlotAnnouncements({
     channelCount: (slot) => this.#slots.get(slot)?.size ?? 0,
     announce: (slots) => void this.#announce(slots.flatMap((slot) => [...this.#channelsOf(slot)])),
-    sendRostersToNextOwner: (slot, now) => this.#sendRostersToNextOwner(slot, now),
+    sendRostersToNextOwner: (slot) => this.#sendRostersToNextOwner(slot),
   });
   #served = new Set<Slot>();
   /** Slots with followed channels that this node owns, but does not serve yet. */
   #takingOver = new Set<Slot>();
-  /** Slots for which another node has spoken since the last repair. */
+  /** Slots of which another node may have emitted events since the last repair. The app gets a snapshot of each. */
   readonly #toRepair = new Set<Slot>();
   readonly #lost: LostSlots;
   /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
   #expectedOwners = new Set<NodeId>();
   /** The next table whose owners are being prepared; undefined if no node is joining or leaving. */
   #preparedIteration: string | undefined;
+  /** How many batches of rosters for next owners wait in the backlog. */
+  #unsentRosters = 0;
   #announceAt = 0;
   #repairAt = Number.POSITIVE_INFINITY;
   /** If the repair is due but waits for the backlog, when to look again. */
@@ -65,8 +69,9 @@ export class PresenceObserver {
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
   }
 
+  /** The next owners of this node's slots have yet to get their rosters. */
   get isPreparing(): boolean {
-    return this.#announcements.isPreparing || this.#hasNewPlan;
+    return this.#hasNewPlan || this.#announcements.isPreparing || this.#unsentRosters > 0;
   }
 
   get #hasNewPlan(): boolean {
@@ -95,9 +100,9 @@ export class PresenceObserver {
   }
 
   /** Observes a channel that this node owns. `emitsPresent`: also emits events for users who are already there. */
-  observe(channel: string, emitsPresent: boolean, now: number): void {
+  observe(channel: string, emitsPresent: boolean): void {
     const known = this.#find(channel);
-    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent, now));
+    if (known === undefined) this.#toAnnounce.add(this.#follow(channel, emitsPresent));
     else known.unneededSince = Number.POSITIVE_INFINITY;
   }
 
@@ -109,21 +114,21 @@ export class PresenceObserver {
     for (const channel of channels) {
       const slot = this.#parts.placement.slotOf(channel);
       const known = this.#channelsIn(slot)?.get(channel);
-      if (known !== undefined) this.#parts.views.askIfMoved(channel, now);
-      const observed = known ?? this.#follow(channel, true, now);
+      if (known !== undefined) this.#parts.views.askIfMoved(channel);
+      const observed = known ?? this.#follow(channel, true);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
       const earlier = this.#doubts.get(observed);
-      // a former owner that still asks cannot know what the app has accepted from this node
+      // The owner's list replaces this node's doubts. But a former owner cannot know what the app has accepted from this node.
       if (this.#served.has(slot)) this.#repairSoon(now);
       else this.#doubts.delete(observed);
       for (const user of subjectsByChannel.get(channel) ?? []) this.#doubt(observed, earlier?.get(user) ?? { user });
     }
   }
 
-  /** From another owner of the slot, whom this node has not followed. Where their lists differ, the app may believe either. */
+  /** A former owner that this node did not follow says what it has told the app. Each difference from this node's list is a doubt. */
   onTold({ slot, channels }: Told, now: number): void {
     for (const { channel, unconfirmed } of channels) {
-      const observed = this.#find(channel) ?? this.#follow(channel, true, now);
+      const observed = this.#find(channel) ?? this.#follow(channel, true);
       observed.followedUntil = now + PRESENCE_TIMES.leaseMs;
       for (const user of unconfirmed) this.#doubt(observed, { user });
     }
@@ -141,8 +146,8 @@ export class PresenceObserver {
     if (this.#lost.onPeerReset(peer)) this.#repairSoon(now);
   }
 
-  /** This node has taken these slots over. Returns the channels that it follows in them. */
-  onServed(slots: readonly Slot[], now: number): Iterable<string> {
+  /** This node has taken these slots over. */
+  onServed(slots: readonly Slot[], now: number): void {
     for (const slot of slots) {
       this.#onSlotGained(slot);
       this.#served.add(slot);
@@ -150,11 +155,16 @@ export class PresenceObserver {
     }
     this.#announceLater(slots);
     this.#repairAt = now + PRESENCE_TIMES.repairMs;
-    return this.#namesIn(slots);
+    this.#parts.backlog.add(this.#askOwnRosters(slots));
   }
 
-  *#namesIn(slots: readonly Slot[]): Generator<string> {
-    for (const slot of slots) yield* this.#slots.get(slot)?.keys() ?? [];
+  *#askOwnRosters(slots: readonly Slot[]): Generator<number, void> {
+    for (const slot of slots) {
+      for (const { channel } of this.#channelsOf(slot)) {
+        this.#parts.views.askIfUnanswered(channel);
+        yield COST.channel;
+      }
+    }
   }
 
   onTable(now: number): void {
@@ -162,9 +172,9 @@ export class PresenceObserver {
     this.#served = new Set(this.#parts.channels.copies.servedSlots());
     for (const slot of before) if (!this.#served.has(slot)) this.#onSlotLost(slot, now);
     for (const slot of this.#served) if (!before.has(slot)) this.#onSlotGained(slot);
-    // only a node that serves a slot prepares its next owner, and the last one that did may be dead
+    // if a slot moves on before this node has served it, no node has prepared its new owner
     for (const slot of this.#takingOver) if (!this.#owns(slot)) this.#lose(slot, false, now);
-    // their events must not reach the app after those of the new owner
+    // queued events of lost slots are dropped at once, because they must not reach the app after those of the new owner
     for (const queue of this.#queues) for (const slot of queue.slots()) this.#lost.giveUpIfLost(slot);
     this.#takingOver = new Set([...this.#slots.keys()].filter((slot) => this.#isTakingOver(slot)));
     this.#expectedOwners = new Set(this.#parts.placement.presentAndNextOwners());
@@ -181,7 +191,7 @@ export class PresenceObserver {
     return this.#owns(slot) && !this.#served.has(slot);
   }
 
-  /** If the slot comes back, its earlier loss is settled first. */
+  /** A slot may come back before its loss has had its turn in `#lost`. Its old events must be dropped before new ones are queued. */
   #onSlotGained(slot: Slot): void {
     this.#lost.giveUpIfLost(slot);
     this.#toRepair.add(slot);
@@ -189,15 +199,18 @@ export class PresenceObserver {
 
   #onSlotLost(slot: Slot, now: number): void {
     const owner = this.#parts.placement.ownerOf(slot);
-    this.#lose(slot, !this.#announcements.delete(slot) && this.#expectedOwners.has(owner!), now);
+    const lacksRosters = this.#announcements.delete(slot);
+    this.#lose(slot, !lacksRosters && this.#expectedOwners.has(owner!), now);
   }
 
+  /** `isPrepared`: the new owner has followed the slot. */
   #lose(slot: Slot, isPrepared: boolean, now: number): void {
     this.#lost.add(slot, isPrepared, now);
-    // giving up a slot that awaits its repair needs its rosters, which are about to be deleted
+    // the doubts of a slot that awaits its repair depend on its rosters, which end with this table
     if (this.#toRepair.has(slot)) this.#lost.giveUpIfLost(slot);
   }
 
+  /** Drops the queued events of a lost slot, and returns what the app knows of it, for the new owner. */
   #giveUp(slot: Slot, lostAt: number): Told {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
       const unconfirmed = this.#doubtsForNextOwner(observed);
@@ -214,18 +227,15 @@ export class PresenceObserver {
 
   nextWakeAt(): number {
     if (this.#hasNewPlan) return 0;
-    let at = Math.min(
-      Math.max(this.#repairAt, this.#repairCheckAt),
-      this.#snapshotAt,
-      this.#announcements.nextWakeAt(),
-    );
+    const repairAt = Math.max(this.#repairAt, this.#repairCheckAt);
+    let at = Math.min(repairAt, this.#snapshotAt, this.#announcements.nextWakeAt());
     for (const queue of this.#queues) at = Math.min(at, queue.nextWakeAt());
     return this.#toAnnounce.size > 0 ? Math.min(at, this.#announceAt) : at;
   }
 
   tick(now: number): void {
     if (this.#hasNewPlan) this.#prepareNextOwners();
-    if (this.#parts.backlog.handledUpTo(now) >= this.#repairAt) this.#repair(now);
+    if (this.#parts.backlog.handledUpTo >= this.#repairAt) this.#repair(now);
     else if (now >= this.#repairAt) this.#repairCheckAt = now + PRESENCE_TIMES.batchMs;
     if (now >= this.#snapshotAt) {
       this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
@@ -241,13 +251,7 @@ export class PresenceObserver {
     this.#lost.expire(now);
     for (const [slot, channels] of this.#slots) {
       for (const observed of this.#channelsOf(slot)) {
-        const checkedAt = this.#parts.slices.now;
-        observed.unneededSince = this.#isNeeded(observed)
-          ? Number.POSITIVE_INFINITY
-          : Math.min(observed.unneededSince, checkedAt);
-        // the next `follow`, or the reports of a short visit, may wait in the backlog
-        const endsAt = this.#served.has(slot) ? observed.unneededSince : observed.followedUntil;
-        if (this.#parts.backlog.handledUpTo(checkedAt) >= endsAt) {
+        if (this.#hasExpired(observed)) {
           channels.delete(observed.channel);
           this.#doubts.delete(observed);
           this.#parts.views.unwatch(observed);
@@ -259,26 +263,42 @@ export class PresenceObserver {
     }
   }
 
-  #isNeeded(observed: ObservedChannel): boolean {
-    return (
-      !observed.isEmpty || this.#parts.feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0
-    );
+  /** A followed channel expires with its lease, and an own one when it has no readers and no unconfirmed events. */
+  #hasExpired(observed: ObservedChannel): boolean {
+    const { feeds, slices, backlog } = this.#parts;
+    const isNeeded =
+      !observed.isEmpty || feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
+    observed.unneededSince = isNeeded ? Number.POSITIVE_INFINITY : Math.min(observed.unneededSince, slices.now);
+    // the backlog's clock counts, because the next `follow`, or the report of a short visit, may wait there
+    return backlog.handledUpTo >= (this.#served.has(observed.slot) ? observed.unneededSince : observed.followedUntil);
   }
 
   /** When a node begins to join or leave, sends the next owners the rosters before they take over. */
   #prepareNextOwners(): void {
     const { self, placement } = this.#parts;
     this.#preparedIteration = placement.nextTable?.iteration;
-    for (const node of this.#parts.placement.presentAndNextOwners()) this.#expectedOwners.add(node);
+    for (const node of placement.presentAndNextOwners()) this.#expectedOwners.add(node);
     for (const slot of this.#served)
-      if (this.#slots.has(slot) && (placement.nextTable?.ownerOf(slot) ?? self) !== self)
-        this.#announcements.prepare(slot);
+      if (this.#slots.has(slot) && this.#nextOwnerOf(slot) !== self) this.#announcements.prepare(slot);
   }
 
-  #sendRostersToNextOwner(slot: Slot, now: number): void {
-    const owner = this.#parts.placement.nextTable?.ownerOf(slot);
-    if (owner === undefined || owner === this.#parts.self) return;
-    this.#parts.sendRosters(owner, [...this.#namesIn([slot])], now);
+  #nextOwnerOf(slot: Slot): NodeId {
+    return this.#parts.placement.nextTable?.ownerOf(slot) ?? this.#parts.self;
+  }
+
+  /** Acts as if the next owner had sent `watch` for the channels of the slot. */
+  #sendRostersToNextOwner(slot: Slot): void {
+    const { self, rosters, backlog, slices } = this.#parts;
+    const owner = this.#nextOwnerOf(slot);
+    if (owner === self) return;
+    const channels = [...this.#channelsOf(slot)];
+    const watchAll = (): void => {
+      for (const { channel } of channels) rosters.onWatch(owner, { channel, version: '' }, slices.now);
+      this.#unsentRosters--;
+    };
+    this.#unsentRosters++;
+    // through the backlog, because the end of an earlier link with that node may still wait there, and would end this watch
+    backlog.addStep(watchAll, COST.channel * channels.length);
   }
 
   #announceLater(slots: Iterable<Slot>): void {
@@ -325,6 +345,7 @@ export class PresenceObserver {
     this.#lost.handOver(now);
     for (const [observed, doubts] of this.#doubts) {
       if (!this.#served.has(observed.slot)) continue;
+      // a room that is too large to list only shows whether it is occupied. The doubts about its users wait for a list
       if (observed.isUnlisted && doubts.has(OCCUPANCY)) this.#tell(observed, { user: OCCUPANCY });
       if (observed.hasCompleteList)
         for (const member of inOrderOfEvents(observed, doubts)) this.#tell(observed, member);
@@ -341,11 +362,12 @@ export class PresenceObserver {
     beforeChange: ({ slot }) => void this.#lost.giveUpIfLost(slot),
     onChange: (observed, member, isInFirstList) => {
       if (this.#served.has(observed.slot)) this.#tell(observed, member);
-      // until the owner says that the app has accepted the event
+      // a follower doubts each change until the owner's next `follow` shows that the app has accepted its event
       else if (!isInFirstList) this.#doubt(observed, member);
     },
   };
 
+  /** Queues the event that gives the app the present state of this subject. */
   #tell(observed: ObservedChannel, member: PresentMember): void {
     const { channel, slot } = observed;
     const doubts = this.#doubts.get(observed);
@@ -363,6 +385,7 @@ export class PresenceObserver {
     if (!doubts.has(member.user)) this.#doubts.set(observed, doubts.set(member.user, member));
   }
 
+  /** The doubts, and the subjects of events that a receiver has not accepted yet. */
   #unconfirmedIn(observed: ObservedChannel): string[] {
     if (!this.#doubts.has(observed) && !this.#queues.some((queue) => queue.hasEventsOf(observed.channel))) return [];
     const queued = this.#queues.flatMap((queue) => [...queue.unconfirmedIn(observed.channel)]);
@@ -371,16 +394,14 @@ export class PresenceObserver {
 
   #doubtsForNextOwner(observed: ObservedChannel): string[] {
     const unconfirmed = this.#unconfirmedIn(observed);
-    // a node that begins to follow a room without a list cannot see whom the app knows there. With wire version 1 it
-    // would take them all for gone
+    // A new follower of a room that is too large to list cannot see whom the app knows there, so it gets all those users as doubts.
+    // But a node with wire version 1 would take them all for gone.
     if (observed.isUnlisted && !this.#parts.network.hasOldPeer)
       return [...new Set([...unconfirmed, ...observed.users])];
     if (!this.#toRepair.has(observed.slot)) return unconfirmed;
-    // users whom this node only knows from the last owner may be gone, and a node that begins to follow never sees them
-    return [
-      ...unconfirmed,
-      ...observed.subjects.filter((subject) => !this.#parts.rosters.isReported(observed.channel, subject)),
-    ];
+    // users whom this node only knows from the last owner may be gone, and a new follower would never see them
+    const inherited = observed.subjects.filter((subject) => !this.#parts.rosters.isReported(observed.channel, subject));
+    return [...unconfirmed, ...inherited];
   }
 
   #snapshotOf(slot: Slot): Snapshot {
@@ -411,18 +432,18 @@ export class PresenceObserver {
     for (const channel of this.#slots.get(slot)?.keys() ?? []) yield this.#channelsIn(slot)!.get(channel)!;
   }
 
-  /** The way to all channels. A lost slot is given up first, so that no caller changes what the app knew at the time of the loss. */
+  /** All access to channels goes through here. A lost slot is given up first, so that no caller changes what the app knew at its loss. */
   #channelsIn(slot: Slot): Map<string, ObservedChannel> | undefined {
     this.#lost.giveUpIfLost(slot);
     return this.#slots.get(slot);
   }
 
-  #follow(channel: string, emitsPresent: boolean, now: number): ObservedChannel {
+  #follow(channel: string, emitsPresent: boolean): ObservedChannel {
     const slot = this.#parts.placement.slotOf(channel);
     const observed = new ObservedChannel(channel, slot, !emitsPresent, this.#listener);
     this.#slots.set(slot, (this.#slots.get(slot) ?? new Map<string, ObservedChannel>()).set(channel, observed));
     if (this.#isTakingOver(slot)) this.#takingOver.add(slot);
-    this.#parts.views.watch(observed, ANY_LIST, now);
+    this.#parts.views.watch(observed, ANY_LIST);
     return observed;
   }
 }
@@ -437,7 +458,7 @@ function inOrderOfEvents(observed: ObservedChannel, doubts: ReadonlyMap<string, 
 /** A message names about this many channels and subjects at most, so that it fits into a frame. */
 const FOLLOW_NAMES_MAX = 5_000;
 
-/** Splits the message between channels. */
+/** Divides a long message into several. A channel stays together with its subjects. */
 function* inParts({ channels, unconfirmed = [] }: Follow): Generator<Follow> {
   const subjectsOf = new Map(unconfirmed.map(({ channel, subjects }) => [channel, subjects.length]));
   for (let from = 0, to = 0; from < channels.length; from = to) {

@@ -10,6 +10,7 @@ import type { PeerReaders } from '../feed/peer-readers.js';
 import type { PeerNetwork } from '../peer-network.js';
 import type { Placement } from '../placement.js';
 import type { PresenceBacklog } from './presence-backlog.js';
+import type { ReaderStates } from './reader-states.js';
 
 export interface CoreParts extends Basics {
   readonly network: PeerNetwork;
@@ -23,6 +24,8 @@ export interface CoreParts extends Basics {
 
 export interface PresenceParts extends CoreParts {
   readonly backlog: PresenceBacklog;
-  /** Unlike `network`, it also reaches this node itself. */
+  readonly states: ReaderStates;
+  /** Unlike `network`, it also reaches this node itself. Such messages wait for `handleOwnMessages`. */
   send(to: NodeId, message: PresenceMessage): void;
+  handleOwnMessages(): void;
 }

@@ -3,11 +3,11 @@
  * messages, and a node may have 100,000 channels. So that work runs in slices.
  */
 import { Deque } from '../memory/deque.js';
-import type { Slices } from '../slices.js';
+import { COST_PER_SHARE, type Slices } from '../slices.js';
 
 /**
- * Work that has waited this long is done even if turns get long. A node that is further behind gets whole rosters and reports again
- * with every renewal, and a join gives up waiting for it (`prepareMs` in ../lifecycle.ts).
+ * Work that has waited this long is done even if that makes turns long. If a node were further behind, its peers would send it whole
+ * rosters and reports again with every renewal, and a joining node would give up waiting for it (`prepareMs` in ../lifecycle.ts).
  */
 const WAIT_MAX_MS = 10_000;
 /** Slices grow by their usual length each time that the oldest work has waited this much longer. */
@@ -15,11 +15,11 @@ const STRETCH_AFTER_MS = 250;
 
 export class PresenceBacklog {
   readonly #queue = new Deque<{ readonly steps: Iterable<number, void>; readonly since: number }>();
-  readonly #slices: Pick<Slices, 'now' | 'stretchNext'>;
+  readonly #slices: Slices;
   readonly #afterStep: () => void;
   readonly #run: (budget: number) => void;
 
-  constructor(slices: Pick<Slices, 'job' | 'now' | 'stretchNext'>, afterStep: () => void) {
+  constructor(slices: Slices, afterStep: () => void) {
     this.#slices = slices;
     this.#afterStep = afterStep;
     this.#run = slices.job(() => this.#runAll());
@@ -29,29 +29,24 @@ export class PresenceBacklog {
     return this.#queue.length === 0;
   }
 
-  /** How many items were added so far, and how many are done. */
-  get added(): number {
-    return this.#queue.end;
+  /** Everything that arrived before this time has been handled. Timeouts use it as their clock, so none overtakes an answer that waits here. */
+  get handledUpTo(): number {
+    return this.#queue.peek()?.since ?? this.#slices.now;
   }
 
-  get done(): number {
-    return this.#queue.first;
-  }
-
-  /** All that came before this time has been handled. Timeouts go by it, so that none overtakes an answer that waits here. */
-  handledUpTo(now: number): number {
-    return Math.min(now, this.#queue.peek()?.since ?? now);
-  }
-
-  /** Slices do not keep up, so whoever adds work should do some at once. */
-  isOverdue(now: number): boolean {
-    return now - this.handledUpTo(now) > WAIT_MAX_MS;
+  /** Slices do not keep up, so a caller that adds work should have some done at once. */
+  get isOverdue(): boolean {
+    return this.#slices.now - this.handledUpTo > WAIT_MAX_MS;
   }
 
   /** `budget`: how much of the oldest work is done at once. The rest begins at the end of the turn. */
-  add(steps: Iterable<number, void>, now: number, budget: number): void {
-    this.#queue.push({ steps, since: now });
+  add(steps: Iterable<number, void>, budget = COST_PER_SHARE): void {
+    this.#queue.push({ steps, since: this.#slices.now });
     this.#run(budget);
+  }
+
+  addStep(act: () => void, cost: number, budget?: number): void {
+    this.add(oneStep(act, cost), budget);
   }
 
   *#runAll(): Generator<number, void> {
@@ -65,4 +60,9 @@ export class PresenceBacklog {
       this.#afterStep();
     }
   }
+}
+
+function* oneStep(act: () => void, cost: number): Generator<number, void> {
+  act();
+  yield cost;
 }

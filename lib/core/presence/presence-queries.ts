@@ -1,6 +1,6 @@
 /**
- * Asks all nodes who reads a channel now, because its owner keeps a list only while someone watches it. There is only a result
- * if each node has answered, failed or left: a node that is silent may well have readers. The work grows with the room, so a
+ * Asks all nodes who reads a channel now, because its owner keeps a roster only while a node watches it. There is a result
+ * only if each node has answered, failed or left, since a silent node may well have readers. The work grows with the room, so a
  * channel has one query at a time, and the result for a large room is given to all who ask for a while.
  */
 
@@ -11,19 +11,15 @@ import { LIMITS } from '../../wire/limits.js';
 import type { PresenceMessage } from '../../wire/presence.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
-import type { Work } from '../slices.js';
+import { COST, COST_PER_TURN, type Work } from '../slices.js';
 import { combineReaders, describeReaders, type ReadersNow } from './census.js';
 import type { EndedReaders } from './ended-readers.js';
 import type { PresenceParts } from './parts.js';
-import type { ReaderStates } from './reader-states.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { NodeReaders, PresenceResult } from './types.js';
 
 type ReadersAnswer = Extract<PresenceMessage, { type: 'readers-answer' }>;
 type Asker = ResultCallback<PresenceResult>;
-
-/** Up to this many readers are counted at once, and more in slices. */
-const READERS_AT_ONCE = 1_000;
 
 interface Query {
   readonly channel: string;
@@ -31,27 +27,26 @@ interface Query {
   readonly ownReaders: ReadersNow;
   readonly fromPeers: NodeReaders[];
   readonly askers: readonly Asker[];
-  /** Those who asked after the query had begun. It may lack a change that they know of, so they get the next one. */
+  /** Callers that asked after the query had begun. Its result may lack a change that they know of, so they get that of the next query. */
   readonly lateAskers: Asker[];
   readonly deadlineAt: number;
 }
 
 export class PresenceQueries {
   readonly #parts: PresenceParts;
-  readonly #states: ReaderStates;
   readonly #betweenPolls: EndedReaders;
   /** Queries that wait for peers, by the number of their request. */
   readonly #queries = new Map<number, Query>();
-  /** These, and those whose result is being computed. */
+  /** The same queries, and those whose result is being computed. */
   readonly #byChannel = new Map<string, Query>();
+  /** Results for large rooms, which all callers get for a while. */
   readonly #shared = new Map<string, { readonly value: PresenceResult; readonly until: number }>();
   #lastReq = 0;
   /** When to ask the nodes again that have not answered, because links lose frames. */
   #retryAt = 0;
 
-  constructor(parts: PresenceParts, states: ReaderStates, betweenPolls: EndedReaders) {
+  constructor(parts: PresenceParts, betweenPolls: EndedReaders) {
     this.#parts = parts;
-    this.#states = states;
     this.#betweenPolls = betweenPolls;
   }
 
@@ -92,13 +87,16 @@ export class PresenceQueries {
   }
 
   onAsk(from: NodeId, req: number, channel: string, now: number): void {
-    const readers = this.#readersNow(channel, now);
-    this.#run(this.#answerPeer(from, req, readers), readers.connected.length);
+    this.#parts.slices.start(this.#answerPeer(from, req, this.#readersNow(channel, now)), COST_PER_TURN);
   }
 
   *#answerPeer(to: NodeId, req: number, readers: ReadersNow): Work {
     const limits = { listed: LIMITS.presenceListedMax, named: LIMITS.presenceNamedMax };
-    this.#parts.send(to, { type: 'readers-answer', req, ...(yield* describeReaders(readers, this.#states, limits)) });
+    this.#parts.send(to, {
+      type: 'readers-answer',
+      req,
+      ...(yield* describeReaders(readers, this.#parts.states, limits)),
+    });
   }
 
   onAnswer(from: NodeId, answer: ReadersAnswer): void {
@@ -148,12 +146,11 @@ export class PresenceQueries {
 
   #finish(req: number, query: Query): void {
     this.#queries.delete(req);
-    const size = query.fromPeers.reduce((sum, { users, others }) => sum + users.length + others.length, 0);
-    this.#run(this.#answerAskers(query), size + query.ownReaders.connected.length);
+    this.#parts.slices.start(this.#answerAskers(query), COST_PER_TURN);
   }
 
   *#answerAskers({ channel, ownReaders, fromPeers, askers, lateAskers }: Query): Work {
-    const own = yield* describeReaders(ownReaders, this.#states);
+    const own = yield* describeReaders(ownReaders, this.#parts.states);
     const value = yield* combineReaders([own, ...fromPeers]);
     const { now } = this.#parts.slices;
     const readers = value.count + value.anonymous;
@@ -164,13 +161,8 @@ export class PresenceQueries {
     if (!isShared && lateAskers.length > 0) this.#begin(channel, lateAskers, now);
     for (const answer of isShared ? [...askers, ...lateAskers] : askers) {
       answer({ ok: true, value });
-      yield value.members.length;
+      yield value.members.length * COST.check;
     }
-  }
-
-  #run(work: Work, readers: number): void {
-    if (readers > READERS_AT_ONCE) this.#parts.slices.add(work);
-    else while (work.next().done !== true);
   }
 }
 

@@ -19,7 +19,7 @@ export interface RosterReader {
   readonly session: { send(message: ServerMessage): void };
 }
 
-/** The message for new clients is kept only if it lists more users than this. */
+/** The message with the whole list is cached only if it has more users than this. A short one is quickly created again. */
 const UNCACHED_MEMBERS_MAX = 16;
 
 /** About the size of a member in a message, without `info` and `state`. */
@@ -28,7 +28,7 @@ const MEMBER_BYTES = 40;
 /** The last character in the version of an incomplete list. */
 const INCOMPLETE_SUFFIX = '?';
 
-/** As the version that a reader knows: it also takes a first list that lacks users who are there. */
+/** A reader that passes this as the version it knows gets the first list at once, even if that may lack users. */
 export const ANY_LIST = INCOMPLETE_SUFFIX;
 
 export class RosterView {
@@ -37,14 +37,14 @@ export class RosterView {
   version = '';
   /** The node that sent the roster. */
   owner: NodeId | undefined;
-  /** The channel has had another owner since, so that node has deleted the roster, even if it owns the channel again. */
+  /** The channel has had another owner since. So `owner` has deleted this roster, even if it owns the channel again. */
   hasMoved = false;
   /** When the roster was last requested. */
   askedAt = Number.NEGATIVE_INFINITY;
   /** Clients, each with the version of its last list, which may be incomplete; '' for none. */
   readonly #readers = new Map<RosterReader, string>();
   readonly #audience: Audience<RosterReader>;
-  /** A client has come without a list. It only matters until the first list is good. */
+  /** A client without any list has come, and so waits for `#firstList` to be good. */
   #hadNewcomer = false;
   /** null if the channel has too many users to list. */
   #users: Map<string, PresentUser> | null = new Map();
@@ -54,7 +54,7 @@ export class RosterView {
   #isSettled = false;
   /**
    * Whether the list is good enough to be a client's first one, which must not say "nobody" if the owner just does not know yet.
-   * An unsettled list is good enough once it has all readers that the nodes named when they were asked directly.
+   * An unsettled list is good enough once it has all readers that a query to all nodes has found. Until then, this is that query's result.
    */
   #firstList: 'unchecked' | 'asking' | PresenceResult | 'good' = 'unchecked';
   /** The message for new clients, created once for all of them. */
@@ -119,6 +119,7 @@ export class RosterView {
       this.#apply([], [], count, anonymous);
       return this.#checkFirstList();
     }
+    // without two lists to compare, readers get the whole list
     if (isFirst || users === null || oldUsers === null) {
       this.#listMessage = null;
       this.#users = users && new Map(users.map((member) => [member.user, member]));
@@ -130,8 +131,8 @@ export class RosterView {
     const left = settled ? [...oldUsers.keys()].filter((user) => !listed.has(user)) : [];
     // until all nodes have reported, users who are not named may still be there
     this.#apply(users, left, count, settled ? anonymous : Math.max(anonymous, this.#anonymous));
-    if (!settled) return this.#checkFirstList();
-    this.#sendList(isIncomplete);
+    if (settled) this.#sendList(isIncomplete);
+    else this.#checkFirstList();
   }
 
   /** Returns false if earlier changes are missing. */
@@ -148,6 +149,7 @@ export class RosterView {
     return this.#users === null && !this.#isSettled;
   }
 
+  /** Applies changes to the list, and sends the readers those that are real. */
   #apply(users: readonly PresentUser[], left: readonly string[], count: number, anonymous: number): void {
     const current = this.#users;
     const joined: PresentMember[] = [];
@@ -166,19 +168,10 @@ export class RosterView {
     this.#listMessage = null;
     if (isSame && counts.anonymous === this.#anonymous) return;
     [this.#count, this.#anonymous] = [counts.count, counts.anonymous];
-    const { channel } = this;
-    const version = this.#clientVersion;
+    const head = { type: 'members-changed', channel: this.channel, version: this.#clientVersion } as const;
     // one object for all readers, which is encoded once
-    const message: ServerMessage = {
-      type: 'members-changed',
-      channel,
-      version,
-      joined,
-      updated,
-      left: gone,
-      ...counts,
-    };
-    // a reader that is about to get the complete list would ignore it after a change with the same version
+    const message: ServerMessage = { ...head, joined, updated, left: gone, ...counts };
+    // A reader that is about to get a whole list gets no change before it: it would ignore a list with the version of that change.
     const getsList = this.#isSettled ? isIncomplete : (listVersion: string): boolean => listVersion === '';
     const bytes = bytesOf(users) + MEMBER_BYTES * gone.length;
     this.#audience.send((reader) => {
@@ -190,7 +183,7 @@ export class RosterView {
     return this.#isSettled ? this.version : this.version + INCOMPLETE_SUFFIX;
   }
 
-  /** Sends the list to the readers whose last one has a matching version. */
+  /** Sends the whole list to each reader for whose present version `matches` is true. A reader without a list waits for a good one. */
   #sendList(matches: (listVersion: string) => boolean): void {
     const isGood = this.#firstList === 'good';
     const needsList = (listVersion: string): boolean => (isGood || listVersion !== '') && matches(listVersion);
@@ -217,7 +210,6 @@ export class RosterView {
       count: this.#count,
       anonymous: this.#anonymous,
     };
-    // most channels have a short list, which is quickly created again
     if (this.#count > UNCACHED_MEMBERS_MAX) this.#listMessage = list;
     return list;
   }

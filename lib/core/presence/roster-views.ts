@@ -1,4 +1,4 @@
-/** The rosters (user lists) that clients of this node see. The channels' owners send updates. */
+/** The rosters (user lists) that the clients and the observer of this node see. Asks their owners for them with `watch`. */
 import type { NodeId } from '../../wire/ids.js';
 import type { PresenceMessage, WatchedChannel } from '../../wire/presence.js';
 import type { FanOut } from '../audience.js';
@@ -37,26 +37,30 @@ export class RosterViews {
   }
 
   /** `knownVersion`: of the list that the client already has; '' for none. */
-  watch(reader: RosterReader, knownVersion: string, now: number): void {
+  watch(reader: RosterReader, knownVersion: string): void {
     const view = this.#views.get(reader.channel) ?? new RosterView(reader.channel, this.#fanOut);
     this.#views.set(reader.channel, view);
     this.#unused.delete(view);
     view.add(reader, knownVersion);
-    if (!this.#unanswered.has(view) && (view.owner === undefined || this.#hasMoved(view))) this.#ask(view, now);
-    this.#askNodesIfNeeded(view, now);
+    if (!this.#unanswered.has(view) && (view.owner === undefined || this.#hasMoved(view))) this.#ask(view);
+    this.#askNodesIfNeeded(view);
   }
 
-  /** If there is no answer, the clients get their first list when the roster has settled. */
-  #askNodesIfNeeded(view: RosterView, now: number): void {
+  /** Checks a roster that has not settled against a query to all nodes. If that fails, new clients wait until the roster has settled. */
+  #askNodesIfNeeded(view: RosterView): void {
     if (!view.takeNeedToAsk()) return;
-    this.#queries.ask(view.channel, (result) => void (result.ok && view.onNodesAnswered(result.value)), now);
+    this.#queries.ask(
+      view.channel,
+      (result) => void (result.ok && view.onNodesAnswered(result.value)),
+      this.#parts.slices.now,
+    );
   }
 
   unwatch(reader: RosterReader): void {
-    this.#views.get(reader.channel)?.remove(reader);
+    if (this.#views.size > 0) this.#views.get(reader.channel)?.remove(reader);
   }
 
-  onMessage(from: NodeId, m: FromOwner, now: number): void {
+  onMessage(from: NodeId, m: FromOwner): void {
     const view = this.#views.get(m.channel);
     if (view === undefined) return;
     const isFromOwner = this.#ownerOf(view) === from;
@@ -70,37 +74,37 @@ export class RosterViews {
         view.hasMoved = false;
         this.#unanswered.delete(view);
       }
-      this.#askNodesIfNeeded(view, now);
-    } else if (!view.onChanges(m)) this.#ask(view, now);
+      this.#askNodesIfNeeded(view);
+    } else if (!view.onChanges(m)) this.#ask(view);
   }
 
-  /** Clients keep their list until the new owner has sent its roster. Without clients a view waits for `follow` or a renewal. */
-  askNewOwners(now: () => number): Iterable<number, void> {
+  /** Asks the new owners for the rosters of channels that have moved. Views that nobody waits for ask with `follow` or a renewal. */
+  askNewOwners(): Iterable<number, void> {
     return visitInSteps(this.#views, (view) => {
       view.hasMoved = this.#hasMoved(view);
       if (!view.hasMoved || this.#onlyFollows(view)) return COST.check;
-      this.#ask(view, now());
+      this.#ask(view);
       return COST.channel;
     });
   }
 
-  askIfMoved(channel: string, now: number): void {
+  askIfMoved(channel: string): void {
     const view = this.#views.get(channel);
-    if (view === undefined || this.#unanswered.has(view) || now < view.askedAt + PRESENCE_TIMES.retryMs) return;
-    if (this.#hasMoved(view)) this.#ask(view, now);
+    if (view === undefined || this.#unanswered.has(view) || !this.#hasMoved(view)) return;
+    if (this.#parts.slices.now >= view.askedAt + PRESENCE_TIMES.retryMs) this.#ask(view);
   }
 
-  /** The owner ignores requests until it serves the channel. */
-  askIfUnanswered(channel: string, now: number): void {
+  /** Call it when this node begins to serve the channel, because it has ignored its own requests until then. */
+  askIfUnanswered(channel: string): void {
     const view = this.#views.get(channel);
-    if (view !== undefined && this.#unanswered.has(view)) this.#ask(view, now);
+    if (view !== undefined && this.#unanswered.has(view)) this.#ask(view);
   }
 
   /** Repeats the requests that were unanswered for too long at `dueAt`. The waits double, because the owner may just be busy. */
-  askAgain(dueAt: number, now: () => number): Iterable<number, void> {
+  askAgain(dueAt: number): Iterable<number, void> {
     return visitInSteps(entriesOf(this.#unanswered), ([view, request]) => {
       if (dueAt < request.askAgainAt) return COST.check;
-      this.#ask(view, now(), Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
+      this.#ask(view, Math.min(2 * request.waitMs, PRESENCE_TIMES.renewMs));
       return COST.channel;
     });
   }
@@ -132,13 +136,14 @@ export class RosterViews {
     return view.hasMoved || this.#ownerOf(view) !== view.owner;
   }
 
-  /** Neither a client nor the app waits for the roster. */
+  /** This node only keeps the roster in case it becomes the owner, so neither a client nor the app waits for it. */
   #onlyFollows(view: RosterView): boolean {
     return this.#ownerOf(view) !== this.#parts.self && !view.hasClients;
   }
 
-  #ask(view: RosterView, now: number, waitMs: number = PRESENCE_TIMES.retryMs): void {
+  #ask(view: RosterView, waitMs: number = PRESENCE_TIMES.retryMs): void {
     const owner = this.#ownerOf(view);
+    const { now } = this.#parts.slices;
     view.askedAt = now;
     // a follower waits for the next `follow` or renewal, because the repeats of all followers would flood a busy new owner
     if (this.#onlyFollows(view)) this.#unanswered.delete(view);

@@ -6,9 +6,10 @@
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { OCCUPANCY, type PresenceMessage, type PresentUser } from '../../wire/presence.js';
-import { COST, type Slices, type Work } from '../slices.js';
+import { COST, type Work } from '../slices.js';
 import type { Tenure } from '../tenures.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
+import type { PresenceParts } from './parts.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
 
@@ -17,7 +18,7 @@ export type RosterReport = Extract<PresenceMessage, { type: 'readers' | 'readers
 /** A user as one node last reported it. */
 interface UserReport {
   readonly node: NodeId;
-  /** The roster's `#epoch` when it came. */
+  /** The roster's `#epoch` when the report came. */
   readonly epoch: number;
   readonly member: PresentUser;
 }
@@ -29,28 +30,24 @@ interface RosterUser {
 }
 
 /** The last report of a node, without its users. */
-interface Source {
+interface NodeReport {
   readonly version: number;
   readonly anonymous: number;
   /** Its complete report has further parts. */
   readonly hasMore: boolean;
-  /** Until the last part has come: the node's reports before this epoch are then outdated. 0 if there are none. */
+  /** Once the last part has come, this node's reports of users from before this epoch are outdated. 0 if it has none. */
   readonly replacesBefore: number;
 }
 
 /** A room that was too large to list is listed again below this share of the limit. */
 const LIST_AGAIN_BELOW = 0.9;
-/** More changes than this are not collected, because watchers then get the whole list or only numbers. */
+/** Beyond this many changes, watchers get the whole list or only numbers, so the changes themselves are dropped. */
 const CHANGES_MAX = 2 * LIMITS.presenceListedMax;
 
-export interface RosterPorts {
-  readonly slices: Pick<Slices, 'start'>;
+export interface RosterParts extends Pick<PresenceParts, 'slices' | 'backlog' | 'send'> {
   newVersion(): string;
-  /** See presence-backlog.ts. */
-  handledUpTo(now: number): number;
   /** Until this time, nodes with readers of moved channels may still be on their way to this owner. */
   streamsComeUntil(): number;
-  send(to: NodeId, message: PresenceMessage): void;
 }
 
 export class Roster {
@@ -62,20 +59,20 @@ export class Roster {
   /** Keys that last while their user is there need the roster until then, even if no node watches it. */
   #neededUntil = 0;
   readonly #tenure: Tenure;
-  readonly #ports: RosterPorts;
-  readonly #sources = new Map<NodeId, Source>();
+  readonly #parts: RosterParts;
+  readonly #sources = new Map<NodeId, NodeReport>();
   readonly #users = new Map<string, RosterUser>();
   /** Users with reports that watchers may not know yet. */
   readonly #changed = new Set<string>();
   /** Some changes were applied without being sent. */
   #hasSkippedChanges = false;
-  /** Rises whenever all earlier reports of a node become outdated. */
+  /** Rises whenever all earlier reports of a node become outdated. They are then removed in slices, and told from new ones by this number. */
   #epoch = 0;
   /** How many searches for outdated reports are under way. */
   #sweeps = 0;
-  /** Users of a lost node, and until when they stay as last sent, earliest first. Then they may be gone or have another state. */
+  /** Users of a lost node, and until when watchers go on seeing them unchanged, earliest first. */
   readonly #lost = new Map<string, number>();
-  /** The last users whose nodes have said that they left. Only bound keys need them. */
+  /** Users whose nodes have recently reported that they left. It is only kept for keys that last while their user is there. */
   #left: Set<string> | null = null;
   /** After a node was lost, the number of anonymous readers does not fall below `count` while its users stay listed. */
   #anonymousMin = { count: 0, until: 0 };
@@ -87,7 +84,7 @@ export class Roster {
   /** '' until the roster was first sent. */
   #version = '';
   #nextChangesAt = 0;
-  /** The first roster waits until then for the nodes in `asked`. */
+  /** The first roster waits until then for the nodes in `#asked`. */
   readonly #gatherUntil: number;
   readonly #settledAt: number;
   /** A node that has not answered by this time counts as having no readers. */
@@ -96,10 +93,10 @@ export class Roster {
   #isSettled = false;
 
   /** `settledAt`: before this time, nodes with readers may not have found this owner yet. */
-  constructor(channel: string, tenure: Tenure, ports: RosterPorts, now: number, settledAt: number) {
+  constructor(channel: string, tenure: Tenure, parts: RosterParts, now: number, settledAt: number) {
     this.channel = channel;
     this.#tenure = tenure;
-    this.#ports = ports;
+    this.#parts = parts;
     this.#gatherUntil = now + PRESENCE_TIMES.gatherMs;
     this.#settledAt = settledAt;
     this.#settledAtLatest = Math.max(settledAt, now + PRESENCE_TIMES.settleMs);
@@ -160,7 +157,9 @@ export class Roster {
   onReport(from: NodeId, m: RosterReport, now: number): boolean {
     const source = this.#sources.get(from);
     if (m.type === 'readers-changed' && source?.version !== m.after) return false;
-    const replacesBefore = source === undefined ? 0 : m.type === 'readers' ? ++this.#epoch : source.replacesBefore;
+    // a complete report replaces all that the node has reported before
+    const isReplacement = m.type === 'readers' && source !== undefined;
+    const replacesBefore = isReplacement ? ++this.#epoch : (source?.replacesBefore ?? 0);
     if (m.type === 'readers-changed') for (const user of m.left) this.#remove(from, user);
     for (const member of m.users) this.#add(from, member);
     if (m.hasMore) {
@@ -168,7 +167,7 @@ export class Roster {
     } else {
       this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
       this.#asked.delete(from);
-      if (replacesBefore > 0) this.#ports.slices.start(this.#sweep(from, replacesBefore, (user) => this.#change(user)));
+      if (replacesBefore > 0) this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#change(user)));
     }
     if (this.#version === '') this.sendDue(now);
     return true;
@@ -187,7 +186,7 @@ export class Roster {
       this.#lost.delete(user);
       this.#lost.set(user, until);
     };
-    this.#ports.slices.start(this.#sweep(node, ++this.#epoch, onRemoved));
+    this.#parts.slices.start(this.#sweep(node, ++this.#epoch, onRemoved));
     return true;
   }
 
@@ -216,19 +215,24 @@ export class Roster {
   /** Sends changes that are due. Returns true if it must be called again later. */
   sendDue(calledAt: number): boolean {
     if (this.hasEnded) return false;
-    const now = this.#ports.handledUpTo(calledAt);
+    const now = Math.min(calledAt, this.#parts.backlog.handledUpTo);
     this.#endLost(now);
-    if (this.#version === '' && this.#asked.size > 0 && now < this.#gatherUntil) return true;
-    const isTime = now >= (this.#asked.size === 0 ? this.#settledAt : this.#settledAtLatest);
-    const hasSettled = isTime && (this.#isSettled || (!this.#awaitsParts && now >= this.#ports.streamsComeUntil()));
-    if (this.#version === '' || hasSettled !== this.#isSettled) {
-      this.#isSettled = hasSettled;
-      this.#sendAll(now);
-    } else if (this.#hasSkippedChanges && this.#isListed) this.#sendAll(now);
+    const isFirst = this.#version === '';
+    if (isFirst && this.#asked.size > 0 && now < this.#gatherUntil) return true;
+    const wasSettled = this.#isSettled;
+    this.#isSettled = this.#isSettledAt(now);
+    const needsWholeList = isFirst || this.#isSettled !== wasSettled || (this.#hasSkippedChanges && this.#isListed);
+    if (needsWholeList) this.#sendAll(now);
     else if (now >= this.#nextChangesAt) this.#sendChanges(now);
     const hasChanges =
       this.#changed.size > 0 || this.#hasSkippedChanges || this.#anonymous(now) !== this.#shownAnonymous;
-    return !hasSettled || hasChanges || this.#sweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
+    const expectsChanges = this.#sweeps > 0 || this.#lost.size > 0 || now < this.#anonymousMin.until;
+    return !this.#isSettled || hasChanges || expectsChanges;
+  }
+
+  #isSettledAt(now: number): boolean {
+    if (now < (this.#asked.size === 0 ? this.#settledAt : this.#settledAtLatest)) return false;
+    return this.#isSettled || (!this.#awaitsParts && now >= this.#parts.streamsComeUntil());
   }
 
   #add(from: NodeId, member: PresentUser): void {
@@ -260,11 +264,11 @@ export class Roster {
     this.#hasSkippedChanges = true;
   }
 
-  /** Users may still be in the further parts of a report. Of very many, the rest follow with the next calls. */
+  /** Ends the wait for users of lost nodes, a limited number at a time. Not while a report has further parts, which may name them. */
   #endLost(now: number): void {
-    let left = this.#awaitsParts ? 0 : CHANGES_MAX;
+    let allowed = this.#awaitsParts ? 0 : CHANGES_MAX;
     for (const [user, goneAt] of this.#lost) {
-      if (now < goneAt || left-- === 0) break;
+      if (now < goneAt || allowed-- === 0) break;
       this.#lost.delete(user);
       this.#change(user);
     }
@@ -314,11 +318,11 @@ export class Roster {
     const isListed = this.#shownUsers <= (this.#isListed ? max : max * LIST_AGAIN_BELOW);
     if (isListed !== this.#isListed) return this.#sendAll(now);
     const after = this.#version;
-    this.#version = this.#ports.newVersion();
+    this.#version = this.#parts.newVersion();
     const changes = isListed ? { users, left } : { users: [], left: [] };
     const counts = { count: this.#shownUsers, anonymous: this.#shownAnonymous };
     const message = { type: 'roster-changed', channel: this.channel, after, version: this.#version } as const;
-    for (const node of this.#watchers.keys()) this.#ports.send(node, { ...message, ...changes, ...counts });
+    for (const node of this.#watchers.keys()) this.#parts.send(node, { ...message, ...changes, ...counts });
   }
 
   /** Sends the whole roster to all watchers. */
@@ -327,7 +331,7 @@ export class Roster {
     this.#hasSkippedChanges = false;
     this.#shownAnonymous = this.#anonymous(now);
     this.#isListed = this.#shownUsers <= LIMITS.presenceListedMax;
-    this.#version = this.#ports.newVersion();
+    this.#version = this.#parts.newVersion();
     this.#sendRoster(this.#watchers.keys());
   }
 
@@ -342,7 +346,7 @@ export class Roster {
       count: this.#shownUsers,
       anonymous: this.#shownAnonymous,
     };
-    for (const node of nodes) this.#ports.send(node, message);
+    for (const node of nodes) this.#parts.send(node, message);
   }
 }
 
@@ -350,6 +354,7 @@ function withoutNode(reports: readonly UserReport[], node: NodeId): UserReport[]
   return reports.filter((report) => report.node !== node);
 }
 
+/** Of a user on several nodes, the state that was set last counts. */
 function latestOf(reports: readonly UserReport[]): PresentUser | null {
   let latest: PresentUser | null = null;
   for (const { member } of reports) if (latest === null || member.stateAt > latest.stateAt) latest = member;

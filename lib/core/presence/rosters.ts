@@ -7,7 +7,7 @@ import { COST } from '../slices.js';
 import { Tenures } from '../tenures.js';
 import { visitInSteps } from '../visit-in-steps.js';
 import type { PresenceParts } from './parts.js';
-import { Roster, type RosterPorts, type RosterReport } from './roster.js';
+import { Roster, type RosterParts, type RosterReport } from './roster.js';
 import { PRESENCE_TIMES } from './times.js';
 import type { UserPresence } from './types.js';
 
@@ -19,7 +19,7 @@ export class Rosters {
   /** Random, so that versions of different owners differ. */
   readonly #versionPrefix: string;
   #lastVersion = 0;
-  readonly #rosterPorts: RosterPorts;
+  readonly #rosterParts: RosterParts;
   /** When slots last moved. Nodes with readers then take a while to find the new owners. */
   #movedAt = Number.NEGATIVE_INFINITY;
   #tableAt = Number.NEGATIVE_INFINITY;
@@ -28,12 +28,10 @@ export class Rosters {
 
   constructor(parts: PresenceParts) {
     this.#parts = parts;
-    this.#rosterPorts = {
+    this.#rosterParts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
-      handledUpTo: (now) => parts.backlog.handledUpTo(now),
       streamsComeUntil: () => this.#streamsComeUntil,
-      send: parts.send,
-      slices: parts.slices,
+      ...parts,
     };
     this.#versionPrefix = parts.ports.random.name(6);
   }
@@ -74,20 +72,20 @@ export class Rosters {
   onReport(from: NodeId, m: RosterReport, now: number): void {
     const roster = this.#find(m.channel);
     if (roster === undefined) return;
-    // changes are sent rarely while the backlog is behind, so the start and the end of a visit would cancel out
-    const isBehind = this.#parts.backlog.handledUpTo(now) < now - PRESENCE_TIMES.changesMs;
+    // While the backlog is behind, changes are rarely sent. So earlier ones go first, or a user's join and leave would cancel out.
+    const isBehind = this.#parts.backlog.handledUpTo < now - PRESENCE_TIMES.changesMs;
     if (isBehind && this.#pending.has(roster)) roster.sendDue(now);
     if (!roster.onReport(from, m, now)) this.#ask(roster, [from], { wantsComplete: true });
     this.#pending.add(roster);
   }
 
-  /** The node now has readers of the channel. Its last report may be from an earlier link, and about to be dropped. */
+  /** The node now has readers of the channel. It is asked for a complete report, because the last one may be of a link that broke. */
   onInterest(from: NodeId, channel: string): void {
     const roster = this.#find(channel);
     if (roster !== undefined) this.#ask(roster, [from], { wantsComplete: true });
   }
 
-  /** A stream that comes late after a move shows that its node has paused its queue of feeds, so others may still come. */
+  /** Nodes ask a busy new owner for streams slowly (../feed/feed-queue.ts). While such requests come, no roster may settle. */
   onStreamResumed(now: number): void {
     const { queueMs, queuePauseMs } = FEED_TIMES;
     if (now < this.#tableAt + queueMs + queuePauseMs) this.#streamsComeUntil = now + queueMs;
@@ -122,7 +120,7 @@ export class Rosters {
   /** Tells each node with readers which of its reports arrived last. If later ones were lost, it sends a complete new one. */
   renew(now: number): Generator<number, void> {
     // a lease must not expire while its renewal waits in the backlog
-    const handledAt = this.#parts.backlog.handledUpTo(now);
+    const handledAt = this.#parts.backlog.handledUpTo;
     return renewInSteps<Roster, TrackedChannel>(this.#rosters.values(), {
       cost: COST.update,
       visit: (roster, add) => {
@@ -143,7 +141,7 @@ export class Rosters {
   #create(channel: string, now: number): Roster {
     const { placement, self } = this.#parts;
     const tenure = this.#tenures.of(placement.slotOf(channel), self);
-    const roster = new Roster(channel, tenure, this.#rosterPorts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
+    const roster = new Roster(channel, tenure, this.#rosterParts, now, this.#movedAt + PRESENCE_TIMES.settleMs);
     this.#rosters.set(channel, roster);
     this.#ask(roster, this.#nodesReading(channel));
     return roster;

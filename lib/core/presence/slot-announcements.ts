@@ -1,20 +1,20 @@
 /**
- * Decides when an owner names which of its channels to the nodes that follow them. A channel that is new to a node costs it far more
- * than it has cost the owner, and a joining node hears from all owners at once. So whole slots are announced at a steady pace.
+ * Decides when an owner announces its channels to the nodes that should follow them. A new channel costs a follower far more than its
+ * announcement costs the owner, and a joining node hears from all owners at once. So slots are announced in steps, at a steady pace.
  */
 import type { Slot } from '../../wire/ids.js';
 import { PRESENCE_TIMES } from './times.js';
 
 const STEP_MS = 10;
-/** A late step is up to this many times as large. */
+/** A step that comes late makes up for the missed ones, but for no more than this many. */
 const LATE_STEPS_MAX = 10;
-/** The slowest pace. It is faster if all slots would take longer than `announceAllMs`. */
+/** A step has at least this many channels, and more if all slots would otherwise take longer than `announceAllMs`. */
 const CHANNELS_PER_STEP = 20;
 
 export interface SlotAnnouncementsPorts {
   channelCount(slot: Slot): number;
   announce(slots: readonly Slot[]): void;
-  sendRostersToNextOwner(slot: Slot, now: number): void;
+  sendRostersToNextOwner(slot: Slot): void;
 }
 
 export class SlotAnnouncements {
@@ -22,7 +22,7 @@ export class SlotAnnouncements {
   /** Slots whose next owner has yet to get the rosters. They come first. */
   readonly #toPrepare = new Set<Slot>();
   readonly #toAnnounce = new Set<Slot>();
-  /** The fewest slots of a step, so that all that wait have their turn in time; 0 between rounds. */
+  /** How many slots a step needs, so that all waiting ones are announced in time; 0 while none waits. */
   #slotsPerStep = 0;
   #stepAt = 0;
 
@@ -60,7 +60,7 @@ export class SlotAnnouncements {
     const { isPreparing } = this;
     const slots = this.#takeStep(isPreparing ? this.#toPrepare : this.#toAnnounce, steps * this.#slotsPerStep);
     this.#ports.announce(slots);
-    if (isPreparing) for (const slot of slots) this.#ports.sendRostersToNextOwner(slot, now);
+    if (isPreparing) for (const slot of slots) this.#ports.sendRostersToNextOwner(slot);
     if (this.#size === 0) this.#slotsPerStep = 0;
   }
 

@@ -14,21 +14,21 @@ export const PRESENCE_TIMES = {
   gatherMs: 300,
   /** How often nodes repeat their requests. */
   renewMs: 5_000,
-  /** A request that is not repeated for this long expires, so a repeat may be lost, or come late from a busy node. */
+  /** A request that is not repeated for this long expires. That leaves time for a repeat to be lost, or to come late from a busy node. */
   leaseMs: 16_000,
   /** A request without an answer is repeated after this time. */
   retryMs: 500,
-  /** The answer about a room too large to list is given to all who ask for this long per reader, so it costs 2 % of a core. */
+  /** For a room that is too large to list, a query's result is reused for this long per reader, so queries cost 2 % of a core. */
   sharedPerReaderMs: 0.1,
   sharedMaxMs: 10_000,
-  /** The app is told what it may have missed when the table has not changed for this long, so after `settleMs`. */
+  /** When the table has been stable for this long, the app is sent what it may have missed. Longer than `settleMs`. */
   repairMs: 3_500,
   /** How often the app gets a snapshot of each slot even if no node has noticed a fault. */
   snapshotMs: 300_000,
   /** The pause before something that the app refused is offered again. It doubles with each refusal. */
   refusedMs: 1_000,
   snapshotPauseMaxMs: 60_000,
-  /** An owner takes about this long, at most, to name all its channels to their followers. Less than `renewMs`. */
+  /** An owner takes about this long, at most, to announce all its channels to their followers. Less than `renewMs`. */
   announceAllMs: 4_000,
   /** After naming unconfirmed users to the next owners, an owner pauses this long for each, so it names at most 20,000 per second. */
   announcePerUserMs: 0.05,

@@ -311,7 +311,7 @@ export class Session {
       this.#readers.set(channel, reader);
     }
     this.#parts.feeds.attach(reader);
-    this.#parts.presence.attach(reader, now);
+    this.#parts.presence.attach(reader);
     if (isFirst) this.#parts.balance.onAnonymousReader(channel, now);
   }
 
@@ -322,7 +322,7 @@ export class Session {
     // a redirected client has no reader
     if (presence === undefined || reader === undefined) return;
     if (state !== '') this.#parts.presence.setState(reader, state, presence.ageMs);
-    this.#parts.presence.watch(reader, presence.known ?? '', now);
+    this.#parts.presence.watch(reader, presence.known ?? '');
   }
 
   #unsubscribe(channel: string): void {
