@@ -5,13 +5,10 @@
 
 import { TIMEOUTS } from '../wire/timeouts.js';
 import type { DrainProgress, NodeState } from './api.js';
-import type { Basics } from './basics.js';
+import type { ClusterParts } from './cluster-parts.js';
 import type { Handover, Unconfirmed } from './handover.js';
-import type { Membership } from './membership/membership.js';
 import { expectsNoOthers, leavingMembers, type SavedMembership } from './membership/memory.js';
 import { isLive, type Member } from './membership/types.js';
-import type { PeerNetwork } from './peer-network.js';
-import type { Placement } from './placement.js';
 import type { ChannelPresence } from './presence/presence.js';
 import type { SessionMoves } from './session/session-moves.js';
 import type { Sessions } from './session/sessions.js';
@@ -31,10 +28,7 @@ export const LIFECYCLE_TIMES = {
   gossipMs: 200,
 } as const;
 
-export interface LifecycleParts extends Basics {
-  readonly membership: Membership;
-  readonly network: PeerNetwork;
-  readonly placement: Placement;
+export interface LifecycleParts extends ClusterParts {
   readonly handover: Handover;
   readonly presence: ChannelPresence;
   readonly sessions: Sessions;

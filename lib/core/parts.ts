@@ -39,12 +39,13 @@ export type { CoreOptions } from './basics.js';
 import type { NodeId } from '../wire/ids.js';
 import { encodeMembership } from '../wire/membership.js';
 import { encodeReplication } from '../wire/replication.js';
-import type { Basics, CoreCallbacks, CoreOptions } from './basics.js';
+import type { CoreCallbacks, CoreOptions } from './basics.js';
 import type { ChannelsPorts } from './channel/ports.js';
+import type { ClusterParts } from './cluster-parts.js';
 import type { MembershipPorts } from './membership/types.js';
 import { Surveys } from './surveys.js';
 
-export class Parts implements Basics {
+export class Parts implements ClusterParts {
   readonly self: NodeId;
   readonly options: CoreOptions;
   readonly ports: NodePorts;

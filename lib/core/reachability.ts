@@ -5,14 +5,9 @@
  */
 import { CLOSE, HalodError } from '../wire/errors.js';
 import type { NodeId } from '../wire/ids.js';
-import type { Basics } from './basics.js';
-import type { Channels } from './channel/channels.js';
-import type { Feeds } from './feed/feeds.js';
+import type { ClusterParts } from './cluster-parts.js';
 import type { FeedReader } from './feed/reader.js';
-import type { Membership } from './membership/membership.js';
 import { isLive } from './membership/types.js';
-import type { PeerNetwork } from './peer-network.js';
-import type { Placement } from './placement.js';
 import { type Session, SessionReader } from './session/session.js';
 import { COST, type Work } from './slices.js';
 
@@ -26,16 +21,8 @@ const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nod
 const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
 const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
 
-export interface ReachabilityParts extends Basics {
-  readonly channels: Pick<Channels, 'copies'>;
-  readonly membership: Pick<Membership, 'get'>;
-  readonly network: Pick<PeerNetwork, 'unreachable'>;
-  readonly placement: Pick<Placement, 'table'>;
-  readonly feeds: Pick<Feeds, 'channels' | 'readersOf'>;
-}
-
 export class Reachability {
-  readonly #parts: ReachabilityParts;
+  readonly #parts: ClusterParts;
   #unreachableSince = new Map<NodeId, number>();
   /** The sessions that are not served, and when they got the error. */
   #toldAt = new Map<Session, number>();
@@ -43,7 +30,7 @@ export class Reachability {
   #nextCheckAt = 0;
   #isTelling = false;
 
-  constructor(parts: ReachabilityParts) {
+  constructor(parts: ClusterParts) {
     this.#parts = parts;
   }
 

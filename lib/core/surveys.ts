@@ -15,10 +15,7 @@ import {
 } from '../wire/surveys.js';
 import { TIMEOUTS } from '../wire/timeouts.js';
 import type { ResultCallback } from './api.js';
-import type { Basics } from './basics.js';
-import type { Directory } from './directory.js';
-import type { Feeds } from './feed/feeds.js';
-import type { PeerNetwork } from './peer-network.js';
+import type { ClusterParts } from './cluster-parts.js';
 import { ALL_GRANTS, maySubscribe } from './session/grants.js';
 import { SessionReader } from './session/session.js';
 import type { Sessions } from './session/sessions.js';
@@ -27,10 +24,7 @@ import { COST, type Work } from './slices.js';
 /** By channel, the subscriptions on all nodes. Empty unless the question was `list-channels`. */
 export type SurveyResult = ReadonlyMap<string, number>;
 
-export interface SurveyParts extends Basics {
-  readonly network: PeerNetwork;
-  readonly directory: Directory;
-  readonly feeds: Feeds;
+export interface SurveyParts extends ClusterParts {
   readonly sessions: Sessions;
   readonly lifecycle: { readonly hasJoined: boolean };
 }

@@ -187,10 +187,6 @@ export function signedBytes(role: Role, transcript: Uint8Array, introduction: Ui
   return joinBytes(new TextEncoder().encode(`halod peer 2 ${role}\n`), transcript, introduction);
 }
 
-export function joinSignature(signature: Uint8Array, introduction: Uint8Array): Uint8Array {
-  return joinBytes(signature, introduction);
-}
-
 /** @throws HandshakeError `protocol` */
 export function splitSignature(bytes: Uint8Array): { signature: Uint8Array; introduction: Uint8Array } {
   if (bytes.length <= SIGNATURE_BYTES) throw new HandshakeError('protocol', 'the introduction is too short');

@@ -21,7 +21,8 @@ export interface PackedField<T> {
 /** A field that is sent as it is needs only a function that checks it. */
 export type Field<T> = Read<T> | PackedField<T>;
 type Fields = Record<string, Field<unknown>>;
-type ValueOf<F> = F extends Read<infer T> | { read: Read<infer T> } ? T : never;
+/** The type that a field or a record has in memory. */
+export type ValueOf<F> = F extends Read<infer T> | { read: Read<infer T> } ? T : never;
 type OptionalNames<F> = { [Name in keyof F]: undefined extends ValueOf<F[Name]> ? Name : never }[keyof F];
 type Values<F> = { readonly [Name in Exclude<keyof F, OptionalNames<F>>]: ValueOf<F[Name]> } & {
   readonly [Name in OptionalNames<F>]?: ValueOf<F[Name]>;

@@ -1,28 +1,32 @@
 /** Messages about the members of the cluster, with the numbers 1 to 19. */
 import { bytes, fail, list, text, uint } from './fields.js';
-import type { Generation, NodeId } from './ids.js';
-import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo } from './layouts.js';
+import type { NodeId } from './ids.js';
+import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
 import { LIMITS } from './limits.js';
 
 /** The states that a node signs for itself. Others, such as failed, are claims of other nodes. */
 export type SignedState = 'joining' | 'alive' | 'draining' | 'left';
 
 /** A node's description of itself, signed with its key. Every change gets a new (generation, incarnation). */
-export interface MemberRecord {
-  readonly id: NodeId;
-  /** Ed25519 public key; `id` is derived from it. */
-  readonly key: Uint8Array;
-  readonly generation: Generation;
-  /** Only the member itself raises it, to change a field or to refute a claim. */
-  readonly incarnation: number;
-  readonly state: SignedState;
-  /** Where clients and peers reach the node. */
-  readonly url: string;
-  readonly weight: number;
-  readonly zone: string;
-  readonly version: string;
-  readonly signature: Uint8Array;
-}
+export type MemberRecord = ValueOf<typeof member>;
+const member = record(
+  {
+    id: nodeId,
+    /** Ed25519 public key; `id` is derived from it. */
+    key: exactBytes(32),
+    generation: uint,
+    /** Only the member itself raises it, to change a field or to refute a claim. */
+    incarnation: uint32,
+    state: indexIn<SignedState>(['joining', 'alive', 'draining', 'left']),
+    /** Where clients and peers reach the node. */
+    url: nodeUrl,
+    weight,
+    zone: textUpTo(LIMITS.zoneBytesMax),
+    version: textUpTo(LIMITS.versionBytesMax),
+    signature: exactBytes(64),
+  },
+  10,
+);
 
 export type ClaimKind = 'suspect' | 'refused' | 'failed' | 'forgotten';
 
@@ -31,25 +35,23 @@ export type ClaimKind = 'suspect' | 'refused' | 'failed' | 'forgotten';
  * its address refuses connections. `failed`: it did not refute the suspicion in time. `forgotten`: it failed or left so long ago
  * that its slots are assigned to other nodes. A member refutes a claim by raising its incarnation.
  */
-export interface Claim {
-  readonly kind: ClaimKind;
-  readonly id: NodeId;
-  readonly generation: Generation;
-  readonly incarnation: number;
+export type Claim = ValueOf<typeof claim>;
+const claim = record({
+  kind: indexIn<ClaimKind>(['suspect', 'refused', 'failed', 'forgotten']),
+  id: nodeId,
+  generation: uint,
+  incarnation: uint32,
   /** The 1 to 4 nodes whose own probes led to the claim, beginning with the one that reported first. */
-  readonly reporters: readonly NodeId[];
-}
+  reporters: { isRest: true, read: reporters, write: (ids) => ids },
+});
 
 /**
  * Two nodes compare the members that they know as in a Merkle tree, by the hash of their ids. All members whose hash begins with
  * the first `bits` bits of `prefix` are divided into 16 parts, and `digests` has one digest for each. Only parts that differ are
  * compared further.
  */
-export interface SyncPart {
-  readonly bits: number;
-  readonly prefix: number;
-  readonly digests: readonly number[];
-}
+export type SyncPart = ValueOf<typeof syncPart>;
+const syncPart = record({ bits: partBits, prefix: uint32, digests: { read: digests, write: packWords } }, 3);
 
 /** All members that a node knows in a small part, each with 32 bits of the hash of its state. */
 export interface SyncList {
@@ -63,31 +65,6 @@ const ID_CHARS = 20;
 /** Without credentials, query and fragment. */
 const NODE_URL = /^https?:\/\/[^\s\p{Cc}"'<>\\@?#]+$/iu;
 
-const member = record(
-  {
-    id: nodeId,
-    key: exactBytes(32),
-    generation: uint,
-    incarnation: uint32,
-    state: indexIn<SignedState>(['joining', 'alive', 'draining', 'left']),
-    url: nodeUrl,
-    weight,
-    zone: textUpTo(LIMITS.zoneBytesMax),
-    version: textUpTo(LIMITS.versionBytesMax),
-    signature: exactBytes(64),
-  },
-  10,
-);
-
-const claim = record({
-  kind: indexIn<ClaimKind>(['suspect', 'refused', 'failed', 'forgotten']),
-  id: nodeId,
-  generation: uint,
-  incarnation: uint32,
-  reporters: { isRest: true, read: reporters, write: (ids) => ids },
-});
-
-const syncPart = record({ bits: partBits, prefix: uint32, digests: { read: digests, write: packWords } }, 3);
 const syncList = { read: unpackList, write: packList };
 
 const MESSAGES = {
@@ -100,8 +77,8 @@ const MESSAGES = {
   news: [
     6,
     {
-      records: listOf<MemberRecord>(member, LIMITS.newsRecordsMax),
-      claims: listOf<Claim>(claim, LIMITS.newsClaimsMax),
+      records: listOf(member, LIMITS.newsRecordsMax),
+      claims: listOf(claim, LIMITS.newsClaimsMax),
     },
   ],
   /** Starts or continues a comparison; `count` is the number of members that the sender knows. */
@@ -109,7 +86,7 @@ const MESSAGES = {
     7,
     {
       count: uint32,
-      parts: listOf<SyncPart>(syncPart, LIMITS.syncPartsMax),
+      parts: listOf(syncPart, LIMITS.syncPartsMax),
       lists: listOf(syncList, LIMITS.syncListsMax),
     },
   ],

@@ -15,6 +15,7 @@ import {
   optional,
   record,
   textUpTo,
+  type ValueOf,
 } from './layouts.js';
 import { LIMITS } from './limits.js';
 
@@ -22,49 +23,38 @@ import { LIMITS } from './limits.js';
 export const PRESENCE_FROM = 100;
 
 /** A user who reads a channel, over one or more connections. */
-export interface PresentUser {
-  readonly user: string;
+export type PresentUser = ValueOf<typeof presentUser>;
+const presentUser = record({
+  user: name,
   /** The application's `info` about the user, as JSON; '' if there is none. */
-  readonly info: string;
+  info: jsonUpTo(LIMITS.userInfoBytesMax),
   /** The `state` that the user's client has set for this channel, as JSON; '' if there is none. */
-  readonly state: string;
+  state: jsonUpTo(LIMITS.userStateBytesMax),
   /** When `state` was set, in milliseconds since 1970. If several clients of a user set a state, the latest counts. */
-  readonly stateAt: number;
-}
+  stateAt: uint,
+});
 
 /** The subject of the events `occupied` and `vacated`. The subject of any other event is its user. */
 export const OCCUPANCY = '';
 
-export interface WatchedChannel {
-  readonly channel: string;
-  /** Version of the roster that the sender has; '' if it has none. */
-  readonly version: string;
-}
-
-export interface TrackedChannel {
-  readonly channel: string;
-  /** Version of the report that the sender has; 0 if it has none. */
-  readonly version: number;
-}
-
 const rosterVersion = textUpTo(32);
+/** `version`: of the roster that the sender has; '' if it has none. */
+export type WatchedChannel = ValueOf<typeof watched>;
+const watched = record({ channel, version: rosterVersion });
+/** `version`: of the report that the sender has; 0 if it has none. */
+export type TrackedChannel = ValueOf<typeof tracked>;
+const tracked = record({ channel, version: uint });
+
 const names = listOf(name);
-const users = listOf<PresentUser>(
-  record({
-    user: name,
-    info: jsonUpTo(LIMITS.userInfoBytesMax),
-    state: jsonUpTo(LIMITS.userStateBytesMax),
-    stateAt: uint,
-  }),
-);
+const users = listOf(presentUser);
 const subjects = listOf((subject) => (subject === OCCUPANCY ? OCCUPANCY : name(subject)));
 
 const MESSAGES = {
   /** The sender has clients that want to see who is in these channels. Repeated every few seconds. */
-  watch: [100, { items: listOf<WatchedChannel>(record({ channel, version: rosterVersion })) }],
+  watch: [100, { items: listOf(watched) }],
   unwatch: [101, { channel }],
   /** The owner wants to know who reads these channels through the receiver. Repeated every few seconds. */
-  track: [102, { items: listOf<TrackedChannel>(record({ channel, version: uint })) }],
+  track: [102, { items: listOf(tracked) }],
   /**
    * Everyone who reads the channel through the sender. `anonymous` counts the readers without a user. `hasMore`: the list continues
    * in `readers-changed` messages, up to the first without it. Wire version 1 ignores that field.

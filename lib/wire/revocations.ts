@@ -1,6 +1,6 @@
 /** Messages between nodes about disconnected users and revoked tokens, with the numbers 80 to 99. */
 import { bool, uint } from './fields.js';
-import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo } from './layouts.js';
+import { codecOf, indexIn, listOf, type MessageOf, record, textUpTo, type ValueOf } from './layouts.js';
 import { LIMITS } from './limits.js';
 
 export const REVOCATIONS_FROM = 80;
@@ -13,38 +13,29 @@ export const REVOCATIONS_FROM = 80;
 export type RevocationKind = 'disconnect' | 'kick' | 'user' | 'token' | 'refresh';
 
 /** Times are in milliseconds since 1970. */
-export interface Revocation {
-  readonly kind: RevocationKind;
-  /** The user, or the id of the token. */
-  readonly subject: string;
-  /** The channel of a kick; otherwise ''. */
-  readonly channel: string;
-  /** Of two revocations of the same thing, the one with the higher version applies. */
-  readonly version: number;
-  /** The revocation applies to tokens issued, and connections opened, up to this time. */
-  readonly before: number;
-  /** A kick applies to all tokens and connections until this time. */
-  readonly until: number;
-  /** After this time the revocation can be forgotten, because all tokens to which it applies have expired. */
-  readonly expiresAt: number;
-}
-
-const revocation = {
-  kind: indexIn<RevocationKind>(['disconnect', 'kick', 'user', 'token', 'refresh']),
-  subject: textUpTo(LIMITS.revokedNameBytesMax),
-  channel: textUpTo(LIMITS.channelBytesMax),
-  version: uint,
-  before: uint,
-  until: uint,
-  expiresAt: uint,
-};
+export type Revocation = ValueOf<typeof revocation>;
+const revocation = record(
+  {
+    kind: indexIn<RevocationKind>(['disconnect', 'kick', 'user', 'token', 'refresh']),
+    /** The user, or the id of the token. */
+    subject: textUpTo(LIMITS.revokedNameBytesMax),
+    /** The channel of a kick; otherwise ''. */
+    channel: textUpTo(LIMITS.channelBytesMax),
+    /** Of two revocations of the same thing, the one with the higher version applies. */
+    version: uint,
+    /** The revocation applies to tokens issued, and connections opened, up to this time. */
+    before: uint,
+    /** A kick applies to all tokens and connections until this time. */
+    until: uint,
+    /** After this time the revocation can be forgotten, because all tokens to which it applies have expired. */
+    expiresAt: uint,
+  },
+  7,
+);
 
 const MESSAGES = {
   /** If `req` is above 0, the receiver answers `revocations-merged`. If `wantsYours`, it also sends its own revocations. */
-  revocations: [
-    80,
-    { req: uint, wantsYours: bool, items: listOf<Revocation>(record(revocation, 7), LIMITS.revocationsMax) },
-  ],
+  revocations: [80, { req: uint, wantsYours: bool, items: listOf(revocation, LIMITS.revocationsMax) }],
   'revocations-merged': [81, { req: uint }],
   /** Sent every few seconds. If the receiver's digest differs, it answers with its revocations. */
   'revocations-digest': [82, { digest: uint }],

@@ -331,9 +331,11 @@ test('a peer that catches up learns the position after duplicates, which it does
 test('the stream to a peer ends when its lease is not renewed', (t) => {
   const harness = new FeedHarness();
   harness.peers.onInterest(PEER, { type: 'interest', channel: 'c', streamId: 3, after: 'now' }, 0);
-  harness.peers.tick(LEASE.endsMs - LEASE.renewMs);
+  harness.slices.setTime(LEASE.endsMs - LEASE.renewMs);
+  harness.peers.tick(harness.slices.now);
   t.is(harness.feeds.size, 1);
-  harness.peers.tick(LEASE.endsMs + LEASE.renewMs);
+  harness.slices.setTime(LEASE.endsMs + LEASE.renewMs);
+  harness.peers.tick(harness.slices.now);
   t.is(harness.feeds.size, 0);
 });
 

@@ -5,9 +5,7 @@
  */
 import type { NodeId } from '../../wire/ids.js';
 import { encodeRevocations, type Revocation, type RevocationMessage } from '../../wire/revocations.js';
-import type { Basics } from '../basics.js';
-import type { Directory } from '../directory.js';
-import type { PeerNetwork } from '../peer-network.js';
+import type { ClusterParts } from '../cluster-parts.js';
 import type { Enforcement } from './enforcement.js';
 import type { RevocationRequest, Revocations } from './revocations.js';
 
@@ -22,9 +20,7 @@ export interface RevocationResult {
   readonly missing: number;
 }
 
-export interface SpreadParts extends Basics {
-  readonly network: PeerNetwork;
-  readonly directory: Directory;
+export interface SpreadParts extends ClusterParts {
   readonly revocations: Revocations;
   readonly enforcement: Enforcement;
 }

@@ -6,7 +6,7 @@ import type { NodeId } from '../../wire/ids.js';
 import type { Feed } from './feed.js';
 import { FEED_TIMES } from './times.js';
 
-/** While this many requests are unanswered, feeds only ask when they are due. */
+/** Feeds ask as fast as the answers come. While this many requests are unanswered, a feed only asks if it would otherwise be late. */
 const UNANSWERED_MAX = 32;
 /** An owner that leaves a request unanswered for longer counts as busy. An answer may take two round trips, also between regions. */
 const BUSY_AFTER_MS = 200;
@@ -30,13 +30,14 @@ class PacedFeeds {
     this.#added++;
   }
 
-  /** The time between these two does not count, up to `queuePauseMs` in all. */
+  /** Stops the queue's clock from `from` to `to`, but for no more than `queuePauseMs` in all. */
   pause(from: number, to: number): void {
     const ms = Math.max(0, to - Math.max(from, this.#beganAt));
     this.#pausedMs = Math.min(FEED_TIMES.queuePauseMs, this.#pausedMs + ms);
   }
 
   take(now: number, onlyIfDue: boolean): Feed | undefined {
+    // the queue must shrink at least evenly, to be empty after `queueMs`
     const mayStay = this.#added * (1 - (now - this.#beganAt - this.#pausedMs) / FEED_TIMES.queueMs);
     const isDue = this.waiting.size >= mayStay + 1 || now >= this.#takenAt + SILENCE_MAX_MS;
     if (this.waiting.size === 0 || (onlyIfDue && !isDue)) return undefined;
@@ -48,11 +49,12 @@ class PacedFeeds {
 }
 
 export class FeedQueue {
+  /** Feeds that must ask within `queueMs`, however busy their owner is. */
   readonly #punctual = new PacedFeeds();
   /** These pause while their owner is busy. They all have the same owner, as after a join, so feeds of other owners never pause. */
   readonly #patient = new PacedFeeds();
   #patientOwner: NodeId | undefined;
-  /** In the order in which they have asked. */
+  /** Feeds from this queue that wait for their answer, in the order in which they have asked. */
   readonly #unanswered = new Set<Feed>();
   #checkedAt = 0;
 

@@ -73,12 +73,8 @@ class PeerReader extends FeedReader {
   }
 
   onPosition(position: Position): void {
-    this.#send({
-      type: 'feed-position',
-      channel: this.channel,
-      streamId: this.streamId,
-      position: formatPosition(position),
-    });
+    const { channel, streamId } = this;
+    this.#send({ type: 'feed-position', channel, streamId, position: formatPosition(position) });
   }
 
   override onChannelMoved(): void {
@@ -116,7 +112,7 @@ export class PeerReaders {
 
   constructor(parts: PeerReadersParts) {
     this.parts = parts;
-    this.#checkLeases = parts.slices.job(() => this.#renewAndExpire(this.#checkAt - LEASE.renewMs));
+    this.#checkLeases = parts.slices.job(() => this.#renewAndExpire(parts.slices.now));
   }
 
   onInterest(from: NodeId, m: Interest, now: number): void {

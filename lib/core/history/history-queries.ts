@@ -10,14 +10,10 @@ import { formatPosition, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { HistoryResult, QueryOptions, ResultCallback } from '../api.js';
-import type { Basics } from '../basics.js';
-import type { Channels } from '../channel/channels.js';
-import type { PeerNetwork } from '../peer-network.js';
-import type { Placement } from '../placement.js';
+import type { ClusterParts } from '../cluster-parts.js';
 import { type Entry, positionAfter } from '../types.js';
-import type { LocalReads } from './local-reads.js';
 import { type ReadResult, UNREADABLE } from './read-result.js';
-import { answerTo, type RemoteReads } from './remote-reads.js';
+import { answerTo } from './remote-reads.js';
 
 export const QUERY_TIMES = {
   /** How long a read waits at most for subscribers to get the messages published before it. */
@@ -34,14 +30,6 @@ const TOO_FEW_NODES = failure(
   'fewer than `acks` nodes are up, so this node cannot confirm what the channel holds; ' +
     'start another node, or restart this one with --when-short accept',
 );
-
-export interface HistoryParts extends Basics {
-  readonly network: PeerNetwork;
-  readonly placement: Placement;
-  readonly channels: Channels;
-  readonly localReads: LocalReads;
-  readonly remoteReads: RemoteReads;
-}
 
 /** After answers with this many bytes, other reads wait for the next tick, to avoid blocking the node. */
 const ANSWER_BATCH_BYTES = 256 * 1024;
@@ -75,15 +63,16 @@ interface DelayedRead {
 }
 
 type Read = Extract<RoutingMessage, { type: 'read' }>;
+type WireRequest = Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>;
 
 export class HistoryQueries {
-  readonly #parts: HistoryParts;
+  readonly #parts: ClusterParts;
   readonly #queries = new Set<HistoryQuery>();
   #delayed: DelayedRead[] = [];
   /** When to answer reads that `ANSWER_BATCH_BYTES` delayed. */
   #continueAt = Number.POSITIVE_INFINITY;
 
-  constructor(parts: HistoryParts) {
+  constructor(parts: ClusterParts) {
     this.#parts = parts;
   }
 
@@ -203,7 +192,7 @@ export class HistoryQueries {
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
         readsOn = this.#end(query, TOO_FEW_NODES);
       else readsOn = this.#addResult(query, result, now);
-      // many deleted messages lie ahead, and other channels are served first
+      // a read that only skipped deleted messages may have many more ahead, so other channels are served first
       if (readsOn && result.entries.length === 0 && result.gap === null) {
         query.retryAt = now;
         break;
@@ -261,30 +250,23 @@ export class HistoryQueries {
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(channel: string, request: Pick<Read, 'after' | 'limit' | 'waitedMs' | 'isEdited'>, now: number): ReadResult {
-    const { after, limit, waitedMs, isEdited } = request;
+  #read(channel: string, { after, limit, waitedMs, isEdited }: WireRequest, now: number): ReadResult {
     const { localReads } = this.#parts;
     if (!localReads.hasLease(now)) return UNREADABLE;
-    if (after === '') return localReads.latest(channel, Math.min(limit, LIMITS.historyMessagesMax));
+    const messagesMax = Math.min(limit, LIMITS.historyMessagesMax);
+    if (after === '') return localReads.latest(channel, messagesMax);
     const version = parseState(after);
     if (version !== null) return localReads.state(channel, version);
     const before = parseBefore(after);
-    if (before !== null) return this.#readBefore(channel, before, limit);
-    return localReads.read(
-      channel,
-      { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs, isEdited },
-      now,
-    );
+    if (before !== null) return this.#readBefore(channel, before, messagesMax);
+    const request = { after: parseAfter(after), limit: Math.min(limit, LIMITS.catchUpReadMax), waitedMs, isEdited };
+    return localReads.read(channel, request, now);
   }
 
   /** The result's position is that of its oldest message, because the next page comes before that one. */
   #readBefore(channel: string, before: string, limit: number): ReadResult {
-    const result = this.#parts.localReads.latest(
-      channel,
-      Math.min(limit, LIMITS.historyMessagesMax),
-      parsePosition(before),
-    );
-    const oldest = result.entries[0];
+    const result = this.#parts.localReads.latest(channel, limit, parsePosition(before));
+    const [oldest] = result.entries;
     return { ...result, position: parsePosition(oldest === undefined ? before : positionAfter(oldest)) };
   }
 }
@@ -294,7 +276,7 @@ function retryLater(query: HistoryQuery, now: number): void {
   query.retryAt = now + query.pauseMs;
 }
 
-function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): Pick<Read, 'after' | 'limit' | 'isEdited'> {
+function nextRead({ cursor, limit, entries, isCatchingUp }: HistoryQuery): WireRequest {
   return { after: cursor, limit: limit - entries.length, isEdited: !isCatchingUp };
 }
 

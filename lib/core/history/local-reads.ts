@@ -1,7 +1,10 @@
 /**
- * Reads a channel that this node serves: what follows a position, or the newest messages. A position names the last entry
- * that a reader has of each log. The entries after it are read in the channel's order. If some of them were removed, the reader
- * gets a gap notice before the next message. The `address` of an entry is its place in this node's memory.
+ * Reads a channel that this node serves: what follows a position, or the newest messages. If the reader has missed messages that are
+ * gone, it gets a gap notice first (gaps.ts).
+ *
+ * A channel's entries may come from several logs, one for each owner; a `part` is what it has of one log. A position names the last
+ * entry, by its number `s`, that a reader has of each log. An `index` counts a channel's entries in their order, by `stamp`, over all
+ * logs. An `address` is an entry's place in this node's memory.
  */
 
 import { countOfLast, type StartWord } from '../../wire/after.js';
@@ -39,7 +42,7 @@ const CLOCK_SPREAD_MS = 1_000;
 /** A read ends after this many entries that only move the position, such as deleted messages. */
 const SKIPPED_ENTRIES_MAX = 2_048;
 
-/** Stands for the unknown logs of an evicted channel in a position that would be empty, so that its reader gets one gap only. */
+/** After the gap for an evicted channel, a position that would be empty names this log instead, or it would bring the gap again. */
 const EVICTED_LOG = lostName('evicted_' as LogId);
 
 export class LocalReads {
@@ -62,8 +65,8 @@ export class LocalReads {
   }
 
   /**
-   * Null if readers have received everything that is held now; otherwise a function that tells whether they have since. A
-   * publisher may already have its answer from another node, and then expects to find the message in history.
+   * Returns a function that tells whether all entries that are held now have been delivered; null if they already are. History waits
+   * for that, because a publisher may already have its answer from another node, and then expects to find its message.
    */
   deliveryCheck(name: string): (() => boolean) | null {
     const behind = (this.#store.channel(name)?.parts ?? []).filter(({ deliveredUpTo, last }) => deliveredUpTo < last);
@@ -100,9 +103,10 @@ export class LocalReads {
     let start = 0;
     if (channel !== undefined) {
       const end = before === undefined ? channel.length : this.#indexOf(channel, before);
-      start = this.#startOfLast(channel, end, limit, LIMITS.historyAnswerBytes);
+      start = this.#startOfLast(channel, end, limit);
       const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
       for (let i = start; i < end; i++) reading.add(i);
+      // an edit shows in its message, and what the owner has republished is no message of its own
       entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
     const wantsBeginning = start === 0 && entries.length < limit;
@@ -118,58 +122,6 @@ export class LocalReads {
     return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true }), position, notYet: null };
   }
 
-  /** Adds what this node knows of the channel and its slot to the evidence of a read. `position`: where the reader is after the gap. */
-  #gapAt(name: string, position: Position, evidence: GapEvidence): Gap | null {
-    const mayHaveLostHistory = evidence.wantsBeginning === true && this.#mayHaveLostHistory(this.#slotOf(name));
-    const reason = gapReasonOf({ ...evidence, hasFirstMessage: this.#hasFirstMessage(name), mayHaveLostHistory });
-    return reason === null ? null : { reason, position: shortened(position) };
-  }
-
-  /** History shows a message with the data of its newest edit, so that is the length that counts. */
-  #lengthInHistory(channel: Channel, address: number): number {
-    const entry = this.#store.entries.at(address);
-    const { length } = entry;
-    if (!channel.hasEdits) return length;
-    const edit = newestEdit(this.#store, channel, entry.user, messageIdOf(entry));
-    return edit === undefined ? length : lengthOf(edit);
-  }
-
-  #slotOf(name: string): Slot {
-    // a node that serves a channel has a table
-    return this.#copies.table!.slotOf(name);
-  }
-
-  #mayHaveLostHistory(slot: Slot): boolean {
-    const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
-    // an incomplete copy does not show that the history has survived, so its logs are not counted
-    const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
-    return this.#copies.hasLostHolders(slot, isIncomplete ? [] : logs);
-  }
-
-  /** Whether a full node may have removed the channel's beginning. */
-  #wasEvicted(name: string): boolean {
-    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(name);
-  }
-
-  /** The index of the first of the newest `limit` messages before `end`, or of fewer if they exceed `bytesMax`. */
-  #startOfLast(channel: Channel, end: number, limit: number, bytesMax: number): number {
-    const oldest = this.#indexOfClearing(channel);
-    let start = end;
-    for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
-      const address = channel.at(start - 1)!;
-      if (!this.#isVisible(channel, address)) continue;
-      bytes += this.#lengthInHistory(channel, address);
-      if (bytes > bytesMax) break;
-      count++;
-    }
-    return start;
-  }
-
-  /** All messages before this index are deleted. */
-  #indexOfClearing(channel: Channel): number {
-    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
-  }
-
   /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
   read(name: string, { after, limit, waitedMs = 0, isEdited = false }: ReadRequest, now: number): ReadResult {
     if (!this.#channels.isReadable(name) || !this.hasLease(now)) return UNREADABLE;
@@ -181,13 +133,8 @@ export class LocalReads {
     if (search === 'blocking') return { gap: null, entries: [], position: from, complete: true, notYet };
     const removed = this.#skipRemoved(channel, slot, position);
     const wasEvicted = this.#wasEvicted(name) && this.#skipEvicted(channel, slot, position);
-    const evidence = {
-      unavailable,
-      removed,
-      wasEvicted,
-      hasNothing: from.size === 0,
-      wantsBeginning: after === 'start',
-    };
+    const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
+    const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
     if (channel === undefined)
       return { gap: this.#gapAt(name, position, evidence), entries: [], position, complete: true, notYet };
     const reading = new Reading(this.#store, channel, position, isEdited);
@@ -199,13 +146,39 @@ export class LocalReads {
   /** Finds the position that `now` or `last-50` stands for. */
   #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
     const channel = this.#store.channel(name);
-    const position = new Map(this.#startPosition(channel, after, waitedMs, now));
+    const position = new Map(channel && this.#startPosition(channel, after, waitedMs, now));
     if (after === 'now') return { gap: null, entries: [], position, complete: true, notYet: null };
     const wantsBeginning = position.size === 0;
     const wasEvicted = (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name);
     if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
     const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted });
     return { gap, entries: [], position, complete: false, notYet: null };
+  }
+
+  // what is missing
+
+  /** Adds what this node knows of the channel and its slot to the evidence of a read. `position`: where the reader is after the gap. */
+  #gapAt(name: string, position: Position, evidence: GapEvidence): Gap | null {
+    const mayHaveLostHistory = evidence.wantsBeginning === true && this.#mayHaveLostHistory(this.#slotOf(name));
+    const reason = gapReasonOf({ ...evidence, hasFirstMessage: this.#hasFirstMessage(name), mayHaveLostHistory });
+    return reason === null ? null : { reason, position: shortened(position) };
+  }
+
+  #slotOf(name: string): Slot {
+    // a node that serves a channel has a table
+    return this.#copies.table!.slotOf(name);
+  }
+
+  #mayHaveLostHistory(slot: Slot): boolean {
+    const { logs = [], longerLog = null } = this.#store.findSlot(slot) ?? {};
+    // if a peer has more of a log than this node, this copy is incomplete, and does not prove that the slot's history has survived
+    const isIncomplete = longerLog !== null && this.#store.lacks(longerLog);
+    return this.#copies.hasLostHolders(slot, isIncomplete ? [] : logs);
+  }
+
+  /** Whether a node that was short of memory may have evicted the channel, and with it its first messages. */
+  #wasEvicted(name: string): boolean {
+    return this.#store.evictedNames.has(this.#slotOf(name), name) && !this.#hasFirstMessage(name);
   }
 
   #hasFirstMessage(name: string): boolean {
@@ -220,7 +193,7 @@ export class LocalReads {
     for (const [id, s] of position) {
       const log = this.#store.log(slot, id);
       if (log === undefined || s >= log.forgottenUpTo || channel?.findPart(log) !== undefined) continue;
-      // this node may have forgotten the channel after removing messages the reader lacks
+      // channels were forgotten up to this point of the log, and this one may be among them, with messages that the reader lacks
       position.set(id, log.forgottenUpTo);
       reason = 'size';
     }
@@ -233,18 +206,49 @@ export class LocalReads {
     return reason;
   }
 
-  /** For an evicted channel: moves the position past logs in which it may have had entries. Returns whether there are any. */
+  /** Moves the position past the logs in which an evicted channel may have had unread entries. Returns whether there are any. */
   #skipEvicted(channel: Channel | undefined, slot: Slot, position: Map<LogId, number>): boolean {
     const logs = this.#store.findSlot(slot)?.logs ?? [];
     const named = logs.filter(({ id }) => position.has(id));
-    // this node has not forgotten the channel since the reader was here
+    // the channel still has a part of a log that the reader names, so it was not evicted after the reader's last read
     if (named.some((log) => channel?.findPart(log) !== undefined)) return false;
     const { size } = position;
+    // logs that had ended before the reader's newest one began cannot hold anything new for it
     const since = Math.max(0, ...named.map(({ firstStamp }) => firstStamp));
     for (const { id, forgottenUpTo, lastStamp } of logs)
       if (forgottenUpTo > 0 && lastStamp >= since && readUpTo(position, id) === 0) position.set(id, forgottenUpTo);
     if (position.size === 0) position.set(EVICTED_LOG, 1);
     return position.size > size;
+  }
+
+  // where a read begins
+
+  /** The index of the first of the newest `limit` messages before `end`, or of fewer if they would not fit into an answer. */
+  #startOfLast(channel: Channel, end: number, limit: number): number {
+    const oldest = this.#indexOfClearing(channel);
+    let start = end;
+    for (let bytes = 0, count = 0; start > oldest && count < limit; start--) {
+      const address = channel.at(start - 1)!;
+      if (!this.#isVisible(channel, address)) continue;
+      bytes += this.#lengthInHistory(channel, address);
+      if (bytes > LIMITS.historyAnswerBytes) break;
+      count++;
+    }
+    return start;
+  }
+
+  /** All messages before this index are deleted. */
+  #indexOfClearing(channel: Channel): number {
+    return this.#store.entries.indexOfStamp(channel, channel.clearedStamp);
+  }
+
+  /** History shows a message with the data of its newest edit, so that is the length that counts. */
+  #lengthInHistory(channel: Channel, address: number): number {
+    const entry = this.#store.entries.at(address);
+    const { length } = entry;
+    if (!channel.hasEdits) return length;
+    const edit = newestEdit(this.#store, channel, entry.user, messageIdOf(entry));
+    return edit === undefined ? length : lengthOf(edit);
   }
 
   /** The index of the first entry that the reader may not have. */
@@ -257,8 +261,7 @@ export class LocalReads {
     return index;
   }
 
-  #startPosition(channel: Channel | undefined, after: StartWord, waitedMs: number, now: number): Position {
-    if (channel === undefined) return EMPTY_POSITION;
+  #startPosition(channel: Channel, after: StartWord, waitedMs: number, now: number): Position {
     const index =
       after === 'now' ? this.#indexSince(channel, waitedMs, now) : this.#indexOfLast(channel, countOfLast(after));
     return shortened(this.#positionBefore(channel, index));
@@ -272,19 +275,21 @@ export class LocalReads {
     for (let left = count; index > oldest && left > 0; ) {
       const address = channel.at(--index)!;
       const { isEndWithoutContent, isMessage, stamp } = entries.at(address);
-      if (isEndWithoutContent || !isMessage || (channel.hasEnded && stamp > channel.endStamp)) continue;
+      const isAfterEnd = channel.hasEnded && stamp > channel.endStamp;
+      if (!isMessage || isEndWithoutContent || isAfterEnd) continue;
       // messages that are about to be delivered count too, since their publishers may have been answered
       if (!entries.isDelivered(channel, address) || this.#isVisible(channel, address)) left--;
     }
     return index;
   }
 
-  /** The index of the first entry that this process appended in the last `waitedMs`. Other logs have other nodes' times. */
+  /** The index of the first entry that this process appended in the last `waitedMs`. Only its own log has times by its own clock. */
   #indexSince(channel: Channel, waitedMs: number, now: number): number {
     const { own, lastStamp } = this.#store.slot(channel.slot.number);
     const time = this.#clock.at(now);
     let index = channel.length;
-    if (own === null || waitedMs === 0 || lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS) return index;
+    const areStampsAhead = lastStamp > (time + CLOCK_SPREAD_MS) * STAMPS_PER_MS;
+    if (own === null || waitedMs === 0 || areStampsAhead) return index;
     for (; index > 0; index--) {
       const entry = this.#store.entries.at(channel.at(index - 1)!);
       if (!entry.isOfLog(own.id) || entry.time < Math.floor(time - waitedMs)) break;
@@ -322,20 +327,20 @@ export class LocalReads {
     return position;
   }
 
+  /** Whether history shows this entry. */
   #isVisible(channel: Channel, address: number): boolean {
-    const { isDuplicate, isMessage } = this.#store.entries.at(address);
-    if (!isMessage) return false;
-    if (!this.#store.entries.isDelivered(channel, address)) return false;
-    if (!isDuplicate) return true;
-    // history shows a duplicate only until readers have an earlier entry of the same message
     const { entries } = this.#store;
+    const { isDuplicate, isMessage } = entries.at(address);
+    if (!isMessage || !entries.isDelivered(channel, address)) return false;
+    if (!isDuplicate) return true;
+    // of a message that two owners have stored, history shows the earliest entry that is delivered
     const isShownInstead = (other: number) =>
       entries.isDelivered(channel, other) && entries.stampOf(other) < entries.stampOf(address);
     return !this.#store.deduplicator.isRepeat(channel, address, isShownInstead);
   }
 }
 
-/** Collects the entries for one reader, and advances its position: the map `position` itself changes. */
+/** Collects the entries for one reader. It advances the `position` that it is given. */
 class Reading {
   readonly entries: Entry[] = [];
   #bytes = 0;
@@ -362,7 +367,7 @@ class Reading {
   addFrom(index: number, limit: number): { interruption: GapReason | null; afterGap: Position; complete: boolean } {
     let interruption: GapReason | null = null;
     let afterGap = new Map(this.#position);
-    for (; index < this.#channel.length && !this.#isFull(limit); index++) {
+    for (; index < this.#channel.length && this.entries.length < limit && !this.#isFull; index++) {
       const isAfterHole = this.#isAfterHole(index);
       if (isAfterHole || this.#isLateDeletion(index)) {
         // the reader gets a gap notice before all entries of the same result, so this gap has to wait for the next read
@@ -378,10 +383,8 @@ class Reading {
     return { interruption, afterGap, complete };
   }
 
-  #isFull(limit: number): boolean {
-    return (
-      this.entries.length >= limit || this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX
-    );
+  get #isFull(): boolean {
+    return this.#bytes >= LIMITS.catchUpReadBytes || this.#skipped >= SKIPPED_ENTRIES_MAX;
   }
 
   /** Entries between the last one that the reader has and the one at this index were removed. */
@@ -392,15 +395,15 @@ class Reading {
     return entry.s > had && entry.s <= deliveredUpTo && entry.previous > had;
   }
 
+  /** A deletion that belongs before messages which the reader already has. The reader needs a gap, or it would delete those too. */
   #isLateDeletion(index: number): boolean {
-    const address = this.#channel.at(index)!;
-    if (!this.#channel.hasDeletions || this.#has(address)) return false;
-    const { entries, deletions } = this.#store;
-    return (
-      entries.isDelivered(this.#channel, address) && deletions.isLate(this.#channel, index, (one) => this.#has(one))
-    );
+    const [channel, { entries, deletions }] = [this.#channel, this.#store];
+    const address = channel.at(index)!;
+    if (!channel.hasDeletions || this.#has(address)) return false;
+    return entries.isDelivered(channel, address) && deletions.isLate(channel, index, (one) => this.#has(one));
   }
 
+  /** Whether the reader's position covers this entry. */
   #has(address: number): boolean {
     const { entries } = this.#store;
     return entries.sOf(address) <= lastEntryOf(this.#position, entries.partAt(this.#channel, address).log.id);
@@ -412,7 +415,7 @@ class Reading {
     const { log, deliveredUpTo } = this.#partOf(index);
     const { s, isVoid } = this.#store.entryAt(this.#channel, address);
     if (s > deliveredUpTo || s <= lastEntryOf(this.#position, log.id)) return;
-    const isDuplicate = this.#channel.hasDuplicates && this.#readerHas(address);
+    const isDuplicate = this.#channel.hasDuplicates && this.#hasOtherCopyOf(address);
     this.#position.set(log.id, s);
     if (isDuplicate || isVoid) return void this.#skipped++;
     if (this.#othersOf !== log.id) this.#others = othersIn(this.#position, log.id);
@@ -430,7 +433,8 @@ class Reading {
     }
   }
 
-  #readerHas(address: number): boolean {
+  /** Whether the reader has the same message from another log. */
+  #hasOtherCopyOf(address: number): boolean {
     return this.#store.deduplicator.isRepeat(this.#channel, address, (other) => this.#has(other));
   }
 

@@ -10,11 +10,8 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { type ClientsReport, CROWDS_MAX } from '../../wire/load-report.js';
 import type { NodeState } from '../api.js';
-import type { Basics } from '../basics.js';
-import type { Directory, Home } from '../directory.js';
-import type { Feeds } from '../feed/feeds.js';
-import type { PeerNetwork } from '../peer-network.js';
-import type { ClusterLoad } from '../scaling/cluster-load.js';
+import type { ClusterParts } from '../cluster-parts.js';
+import type { Home } from '../directory.js';
 import { type NodeLoad, Shares } from './shares.js';
 
 /** A channel is a crowd once it has this many readers on one node, and they are this share of the node's clients. */
@@ -28,11 +25,7 @@ const HOME_ROOM_MIN = 8;
 /** The shortest time between two reports is this for each peer, which keeps them to a few percent of a core. */
 const REPORT_PAUSE_MS_PER_PEER = 1;
 
-export interface BalanceParts extends Basics {
-  readonly network: PeerNetwork;
-  readonly directory: Directory;
-  readonly load: ClusterLoad;
-  readonly feeds: Feeds;
+export interface BalanceParts extends ClusterParts {
   readonly sessions: { readonly admitted: { readonly size: number }; readonly admissionQueueLength: number };
   readonly lifecycle: { readonly state: NodeState };
 }

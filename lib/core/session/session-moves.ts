@@ -7,10 +7,8 @@
 import type { NodeId } from '../../wire/ids.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeState } from '../api.js';
-import type { Basics } from '../basics.js';
-import type { Directory, Home } from '../directory.js';
-import type { Membership } from '../membership/membership.js';
-import type { PeerNetwork } from '../peer-network.js';
+import type { ClusterParts } from '../cluster-parts.js';
+import type { Home } from '../directory.js';
 import { COST, type Work } from '../slices.js';
 import type { ClientBalance } from './balance.js';
 import type { Session } from './session.js';
@@ -40,10 +38,7 @@ export const MOVE_TIMES = {
  */
 const PACE = { busyAbove: 0.9, perSecondMin: 40 } as const;
 
-export interface MovesParts extends Basics {
-  readonly network: PeerNetwork;
-  readonly membership: Membership;
-  readonly directory: Directory;
+export interface MovesParts extends ClusterParts {
   readonly balance: ClientBalance;
   readonly sessions: Sessions;
   readonly lifecycle: { readonly state: NodeState };

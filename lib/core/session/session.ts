@@ -13,8 +13,7 @@ import { checkState } from '../../wire/payload.js';
 import { EMPTY_POSITION, formatPosition, type Position } from '../../wire/position.js';
 import type { Permissions } from '../access/permissions.js';
 import type { HistoryResult, ResultCallback } from '../api.js';
-import type { Basics } from '../basics.js';
-import type { Feeds } from '../feed/feeds.js';
+import type { ClusterParts } from '../cluster-parts.js';
 import { FeedReader } from '../feed/reader.js';
 import { historyAnswer } from '../history/history-answer.js';
 import type { HistoryQueries } from '../history/history-queries.js';
@@ -34,8 +33,7 @@ const EARLY_MESSAGES_MAX = 8;
 export type SessionState = 'waiting' | 'open' | 'moving' | 'closed';
 
 /** What a session calls in the rest of the core. */
-export interface SessionParts extends Basics {
-  readonly feeds: Feeds;
+export interface SessionParts extends ClusterParts {
   readonly permissions: Permissions;
   readonly presence: ChannelPresence;
   readonly balance: ClientBalance;

@@ -8,18 +8,11 @@ import { CLOSE } from '../../wire/errors.js';
 import { hash32 } from '../../wire/slot.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import { closeIfRevoked } from '../access/enforcement.js';
-import type { Directory } from '../directory.js';
-import type { Placement } from '../placement.js';
 import { COST, type Work } from '../slices.js';
 import { TokenBucket } from '../token-bucket.js';
 import { FairQueue } from './fair-queue.js';
 import { Session, type SessionHost, type SessionParts, SessionReader } from './session.js';
 import type { SessionRequest, SessionSink } from './types.js';
-
-export interface SessionsParts extends SessionParts {
-  readonly directory: Directory;
-  readonly placement: Placement;
-}
 
 export const SESSION_TIMES = {
   /** How often waiting sessions are admitted. */
@@ -39,7 +32,7 @@ const SPREAD_SLACK_MS = 50;
 
 export class Sessions implements SessionHost {
   readonly admitted = new Set<Session>();
-  readonly parts: SessionsParts;
+  readonly parts: SessionParts;
   readonly #admission: TokenBucket;
   readonly #waiting = new FairQueue<Session, ClientMessage>();
   /** Sessions that may need a `next` message: the new URLs to use if this node dies. */
@@ -48,7 +41,7 @@ export class Sessions implements SessionHost {
   /** The `spreadMs` in the last `next` messages. */
   #announcedSpreadMs = 0;
 
-  constructor(parts: SessionsParts) {
+  constructor(parts: SessionParts) {
     this.parts = parts;
     const { sessionsPerSecond } = parts.options;
     // a tenth may come in a burst and the rest is spread evenly, so no window of one second exceeds the limit

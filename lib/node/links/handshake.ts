@@ -13,7 +13,6 @@ import {
   HandshakeError,
   type Introduction,
   joinBytes,
-  joinSignature,
   type Role,
   signedBytes,
   splitHello,
@@ -168,7 +167,7 @@ export class Handshake {
       url,
     });
     const signature = identity.sign(signedBytes(this.#role, transcript, introduction));
-    return cipher.seal(joinSignature(signature, introduction));
+    return cipher.seal(joinBytes(signature, introduction));
   }
 }
 
