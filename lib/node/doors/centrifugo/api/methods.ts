@@ -1,11 +1,12 @@
 /** The methods of the server API, except `batch`, and `publish`, which run.ts handles. Each resolves with its result as JSON. */
 
+import { HalodError } from '../../../../wire/errors.js';
 import { LIMITS } from '../../../../wire/limits.js';
 import { checkName } from '../../../../wire/names.js';
 import { deleteMessages } from '../../../app/publish.js';
 import { readPresence, survey } from '../../../core-queries.js';
 import { toJson } from '../publication.js';
-import { presenceOf, presenceStatsOf, queryHistory } from '../queries.js';
+import { keepsHistory, presenceOf, presenceStatsOf, queryHistory } from '../queries.js';
 import { disconnect, unsubscribe } from './connections.js';
 import { notAvailable, type Params } from './params.js';
 import { broadcast, type Caller } from './publishing.js';
@@ -51,7 +52,9 @@ async function history(params: Params, { context }: Caller): Promise<string> {
 }
 
 async function removeHistory(params: Params, { context }: Caller): Promise<string> {
-  await deleteMessages(context, params.channel(), null, 'copies');
+  const channel = params.channel();
+  if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
+  await deleteMessages(context, channel, null, 'copies');
   return '{}';
 }
 
