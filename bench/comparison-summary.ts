@@ -5,7 +5,7 @@ import { type Chart, drawChart } from './harness/chart.js';
 import { table } from './harness/report.js';
 import { median, printed } from './harness/stats.js';
 import { centrifugo, centrifugoHistory } from './peers/centrifugo.js';
-import { halod, halodOneCopy } from './peers/halod.js';
+import { halod, halodCentrifugo, halodOneCopy } from './peers/halod.js';
 import { nats } from './peers/nats.js';
 import { rawCluster } from './peers/raw-cluster.js';
 import { rawWs } from './peers/raw-ws.js';
@@ -41,6 +41,8 @@ const P50 = { title: 'p50 ms at 1,000/s', workload: latency, key: 'p50Ms' };
 const P99_QUIET = { title: 'p99 ms at 1,000/s', workload: latency, key: 'p99Ms' };
 const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, key: 'p99Ms' };
 
+const SAME_CLIENTS = { own: halodCentrifugo, other: centrifugoHistory };
+
 const ROWS: readonly Row[] = [
   { ...HTTP, other: centrifugoHistory },
   { ...HTTP, own: halodOneCopy, other: rawWs },
@@ -60,6 +62,8 @@ const ROWS: readonly Row[] = [
   { ...UNICAST, other: nats },
   { ...UNICAST, other: rawCluster },
   { ...UNICAST, own: halodOneCopy, other: nats },
+  { ...UNICAST, ...SAME_CLIENTS, title: `${UNICAST.title}, --centrifugo` },
+  { ...SAME_CLIENTS, title: 'kB an idle connection, --centrifugo', workload: idle, key: 'kBEach' },
   { title: 'ms until all receive after a kill', workload: crash, key: 'allServedMs', own: halodOneCopy, other: halod },
 ];
 

@@ -6,18 +6,18 @@ import { type ComparedSystem, redisVersion, startNodes, type Versions, versionOf
 
 const MODULE = 'github.com/centrifugal/centrifugo/v6';
 const OWN_BINARY = 'bench/peers/bin/centrifugo';
-const HISTORY_MESSAGES = 5_000;
+export const HISTORY_MESSAGES = 5_000;
 
 /** The binary installed for the benchmark, or else the one on the `PATH`. */
-function binary(): string {
+export function centrifugoBinary(): string {
   return existsSync(OWN_BINARY) ? OWN_BINARY : 'centrifugo';
 }
 
 function versions(): Versions {
   const install = `GOBIN=$PWD/bench/peers/bin go install ${MODULE}@v6.9.1`;
-  const reported = versionOf('centrifugo', [binary(), 'version'], /v([\d.]+)/, install);
+  const reported = versionOf('centrifugo', [centrifugoBinary(), 'version'], /v([\d.]+)/, install);
   // A binary built by `go install` reports no real version, but contains that of the module from which it was built.
-  const buildInfo = outputOf(['go', 'version', '-m', binary()]);
+  const buildInfo = outputOf(['go', 'version', '-m', centrifugoBinary()]);
   const moduleVersion = new RegExp(`\\smod\\s+${MODULE}\\s+v(\\S+)`).exec(buildInfo)?.[1];
   return { ...reported, ...(moduleVersion === undefined ? {} : { centrifugo: moduleVersion }), ...redisVersion() };
 }
@@ -48,7 +48,7 @@ function systemOf(
       startNodes(nodes, (port, redisPort) => {
         const file = join(directory, `centrifugo-${port}.json`);
         writeFileSync(file, configurationOf(port, redisPort, hasHistory));
-        return [binary(), '--config', file];
+        return [centrifugoBinary(), '--config', file];
       }),
   };
 }

@@ -3,6 +3,7 @@ import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
 import { TortureCluster } from '../torture/harness/cluster.js';
 import { LoopbackNetwork } from '../torture/harness/network.js';
+import { HISTORY_MESSAGES } from './centrifugo.js';
 import type { ComparedSystem } from './system.js';
 import type { WireName } from './wires/registry.js';
 
@@ -96,3 +97,16 @@ export const halodEphemeral = systemOf({
   configuration: 'copies 3, acks 2, messages published with "keep": false',
   wire: 'halod-ephemeral',
 });
+
+export const halodCentrifugo: ComparedSystem = {
+  ...systemOf({
+    name: 'halod-centrifugo',
+    title: "halod, Centrifugo's protocol",
+    guarantee: 'missed messages are replayed',
+    configuration: '',
+    options: ['--centrifugo', '--history', `${HISTORY_MESSAGES}`],
+    wire: 'centrifugo-history',
+  }),
+  configuration:
+    'one Node.js process per node, the readers and the publisher of "Centrifugo + Redis, history" unchanged; copies 3, acks 2, 5,000 messages kept per channel',
+};

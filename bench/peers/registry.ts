@@ -1,6 +1,6 @@
 /** Every compared system, in the order in which the results list them. */
 import { centrifugo, centrifugoHistory } from './centrifugo.js';
-import { halod, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
+import { halod, halodCentrifugo, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
 import { jetstream, nats } from './nats.js';
 import { nchan } from './nchan.js';
 import { rawCluster } from './raw-cluster.js';
@@ -14,6 +14,7 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   halodOneCopy,
   halodOnDisk,
   halodEphemeral,
+  halodCentrifugo,
   nats,
   jetstream,
   nchan,
