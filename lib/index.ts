@@ -26,4 +26,13 @@ export type { Node } from './node/node.js';
 export type { GapReason, PublishedResult, WireMessage } from './wire/client.js';
 export { EXPLAINED_ERRORS as ERRORS } from './wire/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from './wire/errors.js';
+export type {
+  ChannelInfo,
+  ChannelList,
+  ChannelListOptions,
+  Explanation,
+  UserInfo,
+  UserList,
+  UserListOptions,
+} from './wire/inspection.js';
 export type { History, HistoryOptions, Presence } from './wire/queries.js';

@@ -11,6 +11,7 @@ import { formatBytes, formatDuration } from '../config/values.js';
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
+import type { ListFlags } from './inspect.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
 import type { PublishFlags } from './publish.js';
 import type { CommonOptions } from './request.js';
@@ -152,6 +153,31 @@ withCommonOptions(program.command('state'))
   .action(async (channel: string, options: CommonOptions) => {
     const { runState } = await import('./state.js');
     process.exitCode = await runState(channel, options);
+  });
+
+withListOptions(program.command('channels'), 'rate, readers, bytes or keys')
+  .description('list the channels of the cluster, or show one with its readers, state and messages')
+  .argument('[CHANNEL]', 'the channel to show')
+  .action(async (channel: string | undefined, options: ListFlags) => {
+    const { runChannels } = await import('./inspect.js');
+    process.exitCode = await runChannels(channel, options);
+  });
+
+withListOptions(program.command('users'), 'connections or backlog')
+  .description('list the connected users, or show one with connections, refusals, gaps and disconnects')
+  .argument('[USER]', 'the user to show')
+  .action(async (user: string | undefined, options: ListFlags) => {
+    const { runUsers } = await import('./inspect.js');
+    process.exitCode = await runUsers(user, options);
+  });
+
+withCommonOptions(program.command('why'))
+  .description('say why a user does or does not get the messages of a channel')
+  .argument('<USER>', 'the user')
+  .argument('<CHANNEL>', 'the channel')
+  .action(async (user: string, channel: string, options: CommonOptions) => {
+    const { runWhy } = await import('./inspect.js');
+    process.exitCode = await runWhy(user, channel, options);
   });
 
 withCommonOptions(program.command('locate'))
@@ -299,6 +325,14 @@ function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster
     .hook('preAction', prepare)
     .addOption(new Option('--token <JWT>', 'the token of a client, if the nodes need one').env('HALOD_TOKEN'))
     .option('--json', 'print one JSON object per line');
+}
+
+function withListOptions(command: Command, figures: string): Command {
+  return withCommonOptions(command)
+    .option('--match <PATTERN>', 'list only these names; * matches any characters')
+    .option('--sort <FIGURE>', `list the highest first: ${figures}; by default the order is by name`)
+    .option('--limit <N>', 'list this many (100), at most 1000', parseCount)
+    .option('--after <NAME>', 'list the next page: the names after this one');
 }
 
 async function prepare(command: Command): Promise<void> {

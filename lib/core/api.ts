@@ -129,6 +129,8 @@ export interface NodePorts {
   revocationsChanged?(): void;
   /** A client of this user, or an anonymous one, was refused a channel that it wanted to read. */
   readonly onRefusal?: (user: string, error: HalodError) => void;
+  /** Answers a question of `Core.inspect`, as work for slices.ts. It may read the core, and must not throw. */
+  readonly inspect?: (question: string) => Generator<number, string>;
   /** A socket leaves the set when it closes. */
   openSockets?(): ReadonlySet<OpenSocket> | undefined;
   /** Stores the members of the cluster, so that the node finds them again after a restart. */

@@ -27,7 +27,7 @@ import type { EventQueue } from './presence/event-queue.js';
 import type { PresenceResult } from './presence/types.js';
 import type { Session } from './session/session.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
-import type { SurveyResult } from './surveys.js';
+import type { Reports, SurveyResult } from './surveys.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './types.js';
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */
@@ -40,6 +40,8 @@ export class Core {
   readonly membership: Parts['membership'];
   readonly placement: Parts['placement'];
   readonly channels: Parts['channels'];
+  readonly clock: Parts['clock'];
+  readonly feeds: Parts['feeds'];
   readonly slices: Parts['slices'];
   readonly handover: Parts['handover'];
   readonly sessions: Parts['sessions'];
@@ -109,6 +111,8 @@ export class Core {
     this.membership = parts.membership;
     this.placement = parts.placement;
     this.channels = parts.channels;
+    this.clock = parts.clock;
+    this.feeds = parts.feeds;
     this.slices = parts.slices;
     this.handover = parts.handover;
     this.sessions = parts.sessions;
@@ -343,6 +347,13 @@ export class Core {
   survey(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
     this.slices.setTime(now);
     this.#parts.surveys.ask(question, answer, now);
+    this.#afterCall();
+  }
+
+  /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<Reports>, now: number): void {
+    this.slices.setTime(now);
+    this.#parts.surveys.inspect(question, skipped, answer, now);
     this.#afterCall();
   }
 

@@ -1,6 +1,6 @@
 /**
- * Asks all live nodes about their clients, or to do something with those of one user. Unlike a revocation it leaves nothing behind,
- * so it only succeeds if each node has answered, failed or left. A question is sent once: after an error the caller asks again.
+ * Asks all live nodes about their clients and channels, or to do something with the clients of one user. Unlike a revocation, a survey
+ * leaves nothing behind. A question is sent once: after an error the caller asks again.
  */
 import { plainError } from '../wire/error-meanings.js';
 import { HalodError } from '../wire/errors.js';
@@ -29,16 +29,28 @@ export interface SurveyParts extends ClusterParts {
   readonly lifecycle: { readonly hasJoined: boolean };
 }
 
+export interface Reports {
+  readonly reports: readonly string[];
+  readonly missing: ReadonlyMap<NodeId, 'silent' | 'not-upgraded'>;
+}
+
+/** An operator would rather have most of an answer than wait for a node that hangs. */
+const INSPECTION_MS = 2_000;
+
+type Reply = Extract<SurveyMessage, { type: 'survey-answer' | 'report' }>;
+
 interface Survey {
   readonly waitingFor: Set<NodeId>;
-  readonly channels: Map<string, number>;
   readonly deadlineAt: number;
-  readonly answer: ResultCallback<SurveyResult>;
+  /** `reply` is null if the node has failed or left. Returns true to end the survey early. */
+  take(from: NodeId, reply: Reply | null): boolean;
+  /** `silent`: the nodes that have not answered. */
+  finish(silent: readonly NodeId[]): void;
 }
 
 export class Surveys {
   readonly #parts: SurveyParts;
-  /** By the number of their request, and so by deadline. */
+  /** By the number of their request. */
   readonly #open = new Map<number, Survey>();
   #lastReq = 0;
 
@@ -46,41 +58,91 @@ export class Surveys {
     this.#parts = parts;
   }
 
+  /** It only succeeds if each node has answered, failed or left. */
   ask(question: Question, answer: ResultCallback<SurveyResult>, now: number): void {
-    const { self } = this.#parts;
     const peers = this.#parts.directory.livePeers();
     const refusal = this.#refusal(peers);
     if (refusal !== null) return answer({ ok: false, error: refusal.toBody() });
-    const req = ++this.#lastReq;
-    const waitingFor = new Set([self, ...peers]);
-    this.#open.set(req, { waitingFor, channels: new Map(), deadlineAt: now + TIMEOUTS.readMs, answer });
-    for (const peer of peers) this.#parts.network.send(peer, encodeSurvey({ ...question, req }));
-    this.#parts.slices.start(this.#answer(question, (channels) => this.#onAnswer(self, req, channels)));
+    const channels = new Map<string, number>();
+    const isTooLarge = (): boolean => channels.size > SURVEY_CHANNELS_MAX;
+    this.#begin({ ...question, req: ++this.#lastReq }, peers, now + TIMEOUTS.readMs, {
+      take: (_, reply) => {
+        for (const [channel, readers] of reply?.type === 'survey-answer' ? reply.channels : [])
+          channels.set(channel, readers + (channels.get(channel) ?? 0));
+        return isTooLarge();
+      },
+      finish: ([silent]) => {
+        if (!isTooLarge() && silent === undefined) return answer({ ok: true, value: channels });
+        const tooMany = `more than ${SURVEY_CHANNELS_MAX} channels match; use a narrower pattern`;
+        answer({
+          ok: false,
+          error: (isTooLarge() ? new HalodError('too-large', tooMany) : silenceOf(silent!)).toBody(),
+        });
+      },
+    });
+  }
+
+  /** Collects what the port `inspect` of each node answers, except at the `skipped` nodes, and names those that do not answer. */
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<Reports>, now: number): void {
+    const { lifecycle, directory, network } = this.#parts;
+    if (!lifecycle.hasJoined) return answer({ ok: false, error: plainError('starting').toBody() });
+    const reports: string[] = [];
+    const missing = new Map<NodeId, 'silent' | 'not-upgraded'>();
+    const peers = directory.livePeers().filter((peer) => !skipped.includes(peer));
+    for (const peer of peers) {
+      const wire = network.wireOf(peer);
+      if (wire === undefined || wire < WIRE_WITH_SURVEYS)
+        missing.set(peer, wire === undefined ? 'silent' : 'not-upgraded');
+    }
+    const asked = peers.filter((peer) => !missing.has(peer));
+    this.#begin({ type: 'inspect', req: ++this.#lastReq, question }, asked, now + INSPECTION_MS, {
+      take: (from, reply) => {
+        if (reply?.type !== 'report') missing.set(from, 'silent');
+        else if (reply.report === '') missing.set(from, 'not-upgraded');
+        else reports.push(reply.report);
+        return false;
+      },
+      finish: (silent) => {
+        for (const node of silent) missing.set(node, 'silent');
+        answer({ ok: true, value: { reports, missing } });
+      },
+    });
   }
 
   onMessage(from: NodeId, m: SurveyMessage): void {
-    const { req } = m;
-    if (m.type === 'survey-answer') return this.#onAnswer(from, req, m.channels);
-    const reply = (channels: readonly ReadChannel[]) =>
-      this.#parts.network.send(from, encodeSurvey({ type: 'survey-answer', req, channels }));
-    this.#parts.slices.start(this.#answer(m, reply));
+    if (m.type === 'survey-answer' || m.type === 'report') return this.#onReply(from, m.req, m);
+    this.#parts.slices.start(this.#answer(m, (reply) => this.#parts.network.send(from, encodeSurvey(reply))));
   }
 
   /** The peer has failed or left, and its clients with it. */
   onPeerGone(peer: NodeId): void {
-    for (const req of [...this.#open.keys()]) this.#onAnswer(peer, req, []);
+    for (const req of [...this.#open.keys()]) this.#onReply(peer, req, null);
   }
 
   nextWakeAt(): number {
-    return this.#open.values().next().value?.deadlineAt ?? Number.POSITIVE_INFINITY;
+    let wakeAt = Number.POSITIVE_INFINITY;
+    for (const { deadlineAt } of this.#open.values()) wakeAt = Math.min(wakeAt, deadlineAt);
+    return wakeAt;
   }
 
   tick(now: number): void {
-    for (const [req, { deadlineAt, waitingFor, answer }] of this.#open) {
-      if (now < deadlineAt) return;
+    for (const [req, { deadlineAt, waitingFor, finish }] of this.#open) {
+      if (now < deadlineAt) continue;
       this.#open.delete(req);
-      answer({ ok: false, error: silenceOf([...waitingFor][0]!).toBody() });
+      finish([...waitingFor]);
     }
+  }
+
+  #begin(
+    m: Exclude<SurveyMessage, Reply>,
+    peers: readonly NodeId[],
+    deadlineAt: number,
+    handlers: Pick<Survey, 'take' | 'finish'>,
+  ): void {
+    const { self, network, slices } = this.#parts;
+    this.#open.set(m.req, { waitingFor: new Set([self, ...peers]), deadlineAt, ...handlers });
+    for (const peer of peers) network.send(peer, encodeSurvey(m));
+    slices.start(this.#answer(m, (reply) => this.#onReply(self, m.req, reply)));
   }
 
   #refusal(peers: readonly NodeId[]): HalodError | null {
@@ -94,30 +156,28 @@ export class Surveys {
     return unmet === undefined ? null : silenceOf(unmet);
   }
 
-  #onAnswer(from: NodeId, req: number, channels: readonly ReadChannel[]): void {
+  #onReply(from: NodeId, req: number, reply: Reply | null): void {
     const survey = this.#open.get(req);
     if (survey === undefined || !survey.waitingFor.delete(from)) return;
-    for (const [channel, readers] of channels)
-      survey.channels.set(channel, readers + (survey.channels.get(channel) ?? 0));
-    const isTooLarge = survey.channels.size > SURVEY_CHANNELS_MAX;
-    if (survey.waitingFor.size > 0 && !isTooLarge) return;
+    if (!survey.take(from, reply) && survey.waitingFor.size > 0) return;
     this.#open.delete(req);
-    if (!isTooLarge) return survey.answer({ ok: true, value: survey.channels });
-    const error = new HalodError(
-      'too-large',
-      `more than ${SURVEY_CHANNELS_MAX} channels match; use a narrower pattern`,
-    );
-    survey.answer({ ok: false, error: error.toBody() });
+    survey.finish([]);
   }
 
-  *#answer(question: Question, reply: (channels: readonly ReadChannel[]) => void): Work {
-    if (question.type === 'list-channels') return reply(yield* this.#readChannels(question.match));
+  *#answer(question: Exclude<SurveyMessage, Reply>, reply: (reply: Reply) => void): Work {
+    const { req } = question;
+    if (question.type === 'inspect') {
+      const { inspect } = this.#parts.ports;
+      return reply({ type: 'report', req, report: inspect === undefined ? '' : yield* inspect(question.question) });
+    }
+    if (question.type === 'list-channels')
+      return reply({ type: 'survey-answer', req, channels: yield* this.#readChannels(question.match) });
     for (const session of this.#parts.sessions.ofUser(question.user)) {
       if (question.type === 'unsubscribe-user') session.unsubscribeByApp(question.channel);
       else if (session.state !== 'closed') session.sink.onAppRequest?.(question.notice);
       yield COST.send;
     }
-    reply([]);
+    reply({ type: 'survey-answer', req, channels: [] });
   }
 
   *#readChannels(match: string): Generator<number, ReadChannel[]> {

@@ -73,7 +73,10 @@ export function survey(context: NodeContext, question: Question): Promise<Survey
   return query(context, (answer) => context.core.survey(question, answer, context.now()));
 }
 
-function query<T>(context: NodeContext, ask: (answer: ResultCallback<T>) => void): Promise<T> {
+export function query<T>(
+  context: Pick<NodeContext, 'requestFlush'>,
+  ask: (answer: ResultCallback<T>) => void,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     ask((result) => {
       if (result.ok) resolve(result.value);

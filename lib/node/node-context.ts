@@ -13,6 +13,8 @@ import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { ClientMistakes } from './client-mistakes.js';
 import type { DirectUrls } from './direct-urls.js';
+import type { Trend } from './inspection/trend.js';
+import type { UserLog } from './inspection/user-log.js';
 import type { Quotas } from './limits/quotas.js';
 import type { SourceList } from './sources/status.js';
 import type { Stats } from './stats.js';
@@ -36,6 +38,8 @@ export interface NodeContext {
   readonly revoker: Revoker;
   readonly origins: Origins;
   readonly mistakes: ClientMistakes;
+  readonly userLog: UserLog;
+  readonly trend: Trend;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
   readonly directUrls: DirectUrls | null;
   readonly random: Random;

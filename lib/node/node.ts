@@ -25,6 +25,8 @@ import { type CloseOptions, whenLeft, whenServing } from './events.js';
 import { Listeners } from './http/listeners.js';
 import { sharePort } from './http/shared-port.js';
 import { type Identity, idOfKey, loadIdentity, verifySignature } from './identity.js';
+import { answerQuestion } from './inspection/questions.js';
+import { Trend } from './inspection/trend.js';
 import { LinkWarnings, type SeedRefusal } from './links/link-warnings.js';
 import { PeerLinks } from './links/peer-links.js';
 import { createLog, type Log } from './log.js';
@@ -67,6 +69,7 @@ export class Node extends AppCalls {
   readonly options: NodeOptions;
   readonly stats = new Stats();
   readonly #usage = new Usage(this.stats);
+  readonly #trend = new Trend(this.stats, () => this.#context);
   readonly #createCore: CreateCore;
   readonly #random = new CryptoRandom();
   readonly #pinger = new Pinger(() => this.#core.slices);
@@ -256,6 +259,7 @@ export class Node extends AppCalls {
       // reading the disk may have taken seconds, which must not count as time in which no other node answered
       this.#core.start(this.#scheduler.now());
       this.#scheduler.start();
+      this.#trend.start();
       this.#listeners.serve();
       this.#sources?.start();
     });
@@ -305,9 +309,11 @@ export class Node extends AppCalls {
       onSuperseded: (generation) => void setImmediate(() => this.#onLaterGeneration(generation)),
       onEvent: (event) => {
         this.#log(event.type, describeEvent(event));
+        this.#trend.onEvent(event);
         if (event.type === 'member') setImmediate(() => this.emit('member', { id: event.id, state: event.to }));
       },
       onRefusal: (user, error) => this.#context.mistakes.onRefusal(user, error),
+      inspect: (question) => answerQuestion(question, this.#context, (error) => this.#boundary.handleError(error)),
       log: (topic, text) => this.#log(topic, text),
       warn: (text) => this.#warnings.warn(text),
     };
@@ -381,6 +387,7 @@ export class Node extends AppCalls {
       departures: new Departures(() => this.#core.slices),
       backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
       pinger: this.#pinger,
+      trend: this.#trend,
       boundary: this.#boundary,
       now: () => this.#scheduler.now(),
       requestFlush: () => this.#scheduler.requestFlush(),
@@ -440,6 +447,7 @@ export class Node extends AppCalls {
 
   async #stopNow(): Promise<void> {
     this.#sources?.stop();
+    this.#trend.stop();
     this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());
     this.#pinger.shutDown();
     this.#scheduler.stop();

@@ -1,4 +1,4 @@
-/** Messages with which a node asks all others about their clients, with the numbers 120 to 139. */
+/** Messages with which a node asks all others about their clients and channels, with the numbers 120 to 139. */
 import { list, uint } from './fields.js';
 import { codecOf, listOf, type MessageOf, textUpTo } from './layouts.js';
 import { LIMITS } from './limits.js';
@@ -14,6 +14,7 @@ export type ReadChannel = readonly [channel: string, readers: number];
 
 const channel = textUpTo(LIMITS.channelBytesMax);
 const user = textUpTo(LIMITS.userBytesMax);
+const inspectionText = textUpTo(LIMITS.peerFrameBytesMax);
 
 const MESSAGES = {
   /** `channels` is empty unless the question was `list-channels`. */
@@ -24,13 +25,17 @@ const MESSAGES = {
   'unsubscribe-user': [122, { req: uint, user, channel }],
   /** Passes a text, which the core does not read, to the transports of the user's connections. */
   'notify-transports': [123, { req: uint, user, notice: textUpTo(NOTICE_BYTES_MAX) }],
+  /** A question of an operator, as a text that the core does not read. */
+  inspect: [124, { req: uint, question: inspectionText }],
+  /** The answer to `inspect`; '' if the node does not know the question. */
+  report: [125, { req: uint, report: inspectionText }],
 } as const;
 
 export type SurveyMessage = MessageOf<typeof MESSAGES>;
 export const { encode: encodeSurvey, decode: decodeSurvey } = codecOf(MESSAGES);
 
 type WithoutReq<M> = M extends unknown ? Omit<M, 'req'> : never;
-export type Question = WithoutReq<Exclude<SurveyMessage, { type: 'survey-answer' }>>;
+export type Question = WithoutReq<Exclude<SurveyMessage, { type: 'survey-answer' | 'inspect' | 'report' }>>;
 
 function readChannel(value: unknown): ReadChannel {
   const [name, readers] = list(value, 2);

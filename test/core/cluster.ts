@@ -89,6 +89,8 @@ export class TestCluster {
   onWriting: ((index: number, record: Uint8Array) => void) | undefined;
   /** What nodes that are started from now on measure as the busy share of their event loop. */
   busyShare: (() => number) | undefined;
+  /** Answers the questions of `Core.inspect`. */
+  onInspect: ((core: Core, question: string) => Generator<number, string>) | undefined;
   #events: Event[] = [];
 
   constructor(seed = 1) {
@@ -319,6 +321,7 @@ export class TestCluster {
     return {
       random: this.#random,
       openSockets: () => self().sockets,
+      ...(this.onInspect && { inspect: (question: string) => this.onInspect!(self().core, question) }),
       ...(this.busyShare && { busyShare: this.busyShare }),
       ...(this.onWriting === undefined
         ? {}

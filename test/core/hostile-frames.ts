@@ -56,6 +56,8 @@ function rareFrames(target: NodeId): Uint8Array[] {
     encodeSurvey({ type: 'unsubscribe-user', req: 1, user: 'bob', channel: 'room:1' }),
     encodeSurvey({ type: 'notify-transports', req: 1, user: 'bob', notice: 'a' }),
     encodeSurvey({ type: 'survey-answer', req: 1, channels: [['room:1', 2]] }),
+    encodeSurvey({ type: 'inspect', req: 1, question: '["trend",0]' }),
+    encodeSurvey({ type: 'report', req: 1, report: '{}' }),
   ].map((message) => frameOf('', '', [message]));
 }
 

@@ -11,6 +11,8 @@ const GOLDEN: readonly [SurveyMessage, string][] = [
   [{ type: 'list-channels', req: 7, match: '*' }, '937907a12a'],
   [{ type: 'unsubscribe-user', req: 7, user: 'bob', channel: 'a' }, '947a07a3626f62a161'],
   [{ type: 'notify-transports', req: 7, user: 'bob', notice: 'a' }, '947b07a3626f62a161'],
+  [{ type: 'inspect', req: 7, question: 'a' }, '937c07a161'],
+  [{ type: 'report', req: 7, report: 'a' }, '937d07a161'],
 ];
 
 for (const [message, bytes] of GOLDEN) {
@@ -29,6 +31,7 @@ test('a malformed message is refused', (t) => {
     [122, 1, 'bob'],
     [123, 1, 1],
     [124, 1],
+    [126, 1],
   ])
     t.throws(() => decodeSurvey(message), { instanceOf: MalformedFrame });
 });

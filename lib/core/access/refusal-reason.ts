@@ -6,6 +6,8 @@ import type { Action, Grants } from '../session/types.js';
 /** A token may have hundreds of patterns. */
 const PATTERNS_SHOWN = 5;
 
+export const KICKED = 'the user was kicked from it';
+
 interface Client {
   readonly user: string;
   readonly grants: Grants;
@@ -29,7 +31,7 @@ export function whyRefused({ user, grants }: Client, action: Action, channel: st
   const isOthers = channel.startsWith('@') && channel !== `@${user}`;
   const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
   const isUndecided = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
-  if (isGranted && !isUndecided) return 'the user was kicked from it';
+  if (isGranted && !isUndecided) return KICKED;
   if (hasToken && !isGranted && patterns !== 'all') {
     const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
     const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));

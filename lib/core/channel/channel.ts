@@ -16,6 +16,7 @@ import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { HistoryLimits } from './options.js';
 import { Producers } from './producers.js';
+import { rateAt, windowOf } from './rate.js';
 
 /** Deletes messages that come before it in the channel's order. */
 export interface Deletion {
@@ -55,6 +56,9 @@ export class Channel {
   #clearedStamp = 0;
   #removedClearing = 0;
   #lastStamp = 0;
+  /** Entries in the window of `#lastStamp`, and in the one before it (rate.ts). */
+  #inWindow = 0;
+  #inWindowBefore = 0;
   #removedStamp = 0;
   /** Stamp of the message that ended the channel; 0 if none did. */
   #endStamp = 0;
@@ -213,6 +217,11 @@ export class Channel {
     return this.#lastEntryAt;
   }
 
+  /** Entries per second. `time` is the cluster's. */
+  rateAt(time: number): number {
+    return rateAt(time, windowOf(this.#lastStamp / STAMPS_PER_MS), this.#inWindow, this.#inWindowBefore);
+  }
+
   /** The address of the entry at this index in the channel's order, where 0 is the oldest held. */
   at(index: number): number | undefined {
     return this.#entries[this.#start + index];
@@ -254,6 +263,7 @@ export class Channel {
       }
     }
     if (stamp > this.#lastStamp) {
+      this.#countInWindow(stamp);
       if (this.#entries.length === 0) this.#entries = [address];
       else this.#entries.push(address);
       this.#lastStamp = stamp;
@@ -268,6 +278,15 @@ export class Channel {
     }
     if (this.#entries === NO_ENTRIES) this.#entries = [address];
     else this.#entries.splice(low, 0, address);
+  }
+
+  #countInWindow(stamp: number): void {
+    const passed = windowOf(stamp / STAMPS_PER_MS) - windowOf(this.#lastStamp / STAMPS_PER_MS);
+    if (passed > 0) {
+      this.#inWindowBefore = passed === 1 ? this.#inWindow : 0;
+      this.#inWindow = 0;
+    }
+    this.#inWindow++;
   }
 
   /** Removes the oldest entry. */

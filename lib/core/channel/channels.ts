@@ -324,6 +324,11 @@ export class Channels {
     return copyStore(this.store, (slot) => !this.copies.hasHandedOver(slot));
   }
 
+  /** Publishes that this node has committed as an owner. */
+  get committed(): number {
+    return this.#delivery.counters.committed;
+  }
+
   stats() {
     return {
       ...this.store.sizes,

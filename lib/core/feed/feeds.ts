@@ -3,10 +3,12 @@
  * new owner, from the feed's position (`cursor`). Invariant: the next message of a live reader comes directly after that
  * position, or the reader gets a gap notice first.
  */
+
 import type { NodeId } from '../../wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../wire/position.js';
 import type { RoutingMessage } from '../../wire/routing.js';
 import type { FanOut } from '../audience.js';
+import { EphemeralRates } from '../channel/rate.js';
 import { renewInSteps } from '../renewals.js';
 import { COST, COST_PER_SHARE } from '../slices.js';
 import { Tenures } from '../tenures.js';
@@ -23,6 +25,7 @@ import { FEED_TIMES } from './times.js';
 type FeedMessage = Extract<RoutingMessage, { type: `feed-${string}` }>;
 
 export class Feeds {
+  readonly ephemeralRates = new EphemeralRates();
   readonly #parts: FeedParts;
   readonly #feeds = new Map<string, Feed>();
   readonly #tenures = new Tenures();
@@ -132,6 +135,7 @@ export class Feeds {
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
   onEphemeral(message: Entry, isHereOnly = false): void {
+    if (!isHereOnly) this.ephemeralRates.count(message.channel, message.time);
     const feed = isHereOnly ? this.#feeds.get(message.channel) : this.#localFeed(message.channel);
     feed?.deliverEphemeral(message, isHereOnly);
   }

@@ -9,6 +9,15 @@ import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/client.js';
 import { checkMessageCount, wireMessageOf } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
+import type {
+  ChannelInfo,
+  ChannelList,
+  ChannelListOptions,
+  Explanation,
+  UserInfo,
+  UserList,
+  UserListOptions,
+} from '../../wire/inspection.js';
 import { LIMITS } from '../../wire/limits.js';
 import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
@@ -16,6 +25,7 @@ import type { History, HistoryOptions, Presence, StartOptions } from '../../wire
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
+import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
 import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
@@ -192,6 +202,36 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     this.#subscriptions.add(subscription);
     if (this.#hasServed) subscription.attach();
     return subscription;
+  }
+
+  /** The channels of the whole cluster: a page by name, or those with the highest figure. @throws HalodError */
+  async channels(options: ChannelListOptions = {}): Promise<ChannelList> {
+    return (await this.#inspector()).channels(options);
+  }
+
+  /** A channel's figures, readers, retention and holders. @throws HalodError */
+  async channelInfo(channel: string): Promise<ChannelInfo> {
+    return (await this.#inspector()).channel(channel);
+  }
+
+  /** The users who are connected to any node, and the latest problems of users. @throws HalodError */
+  async users(options: UserListOptions = {}): Promise<UserList> {
+    return (await this.#inspector()).users(options);
+  }
+
+  /** A user's connections, and the latest refusals, gaps and disconnects. @throws HalodError */
+  async userInfo(user: string): Promise<UserInfo> {
+    return (await this.#inspector()).user(user);
+  }
+
+  /** Why the user does or does not get the messages of the channel. @throws HalodError */
+  async why(user: string, channel: string): Promise<Explanation> {
+    return (await this.#inspector()).why(user, channel);
+  }
+
+  async #inspector(): Promise<Inspector> {
+    await this.#ready;
+    return new Inspector(this.context);
   }
 
   /** Ends all connections of a user, on all nodes. The user may connect again. */

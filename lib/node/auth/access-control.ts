@@ -4,6 +4,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { Core } from '../../core/node.js';
 import { ClientMistakes } from '../client-mistakes.js';
 import type { Identity } from '../identity.js';
+import { UserLog } from '../inspection/user-log.js';
 import { Quotas } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { Stats } from '../stats.js';
@@ -30,6 +31,7 @@ export class AccessControl {
   readonly #ports: AccessControlPorts;
   readonly #expiry = new TokenExpiry(() => this.#ports.core().slices);
   readonly #gate: AppGate;
+  readonly #userLog = new UserLog();
   readonly #publishHook: PublishHook;
   readonly #authenticator: Authenticator;
 
@@ -41,7 +43,13 @@ export class AccessControl {
     const permissions = (): Core['permissions'] => core().permissions;
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
     this.#gate = new AppGate(callbacks, { warn, permissions });
-    this.#authenticator = new Authenticator(options, this.#gate, { stats, warn, expiry: this.#expiry, permissions });
+    this.#authenticator = new Authenticator(options, this.#gate, {
+      stats,
+      warn,
+      expiry: this.#expiry,
+      permissions,
+      userLog: this.#userLog,
+    });
     this.#publishHook = new PublishHook(options, appCallbacks.onPublish, {
       warn,
       newId: () => core().newId(),
@@ -70,10 +78,10 @@ export class AccessControl {
     self: Identity,
   ): Pick<
     NodeContext,
-    'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker' | 'mistakes'
+    'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker' | 'mistakes' | 'userLog'
   > {
     const { stats, core, warn } = this.#ports;
-    const quotas = new Quotas(this.#options, this.#ports);
+    const quotas = new Quotas(this.#options, { ...this.#ports, userLog: this.#userLog });
     const origins = new Origins(this.#options, this.#gate.authenticates, this.#authenticator, self, stats, core);
     return {
       expiry: this.#expiry,
@@ -84,6 +92,7 @@ export class AccessControl {
       quotas,
       revoker: this.revoker,
       mistakes: new ClientMistakes(stats, warn),
+      userLog: this.#userLog,
     };
   }
 }

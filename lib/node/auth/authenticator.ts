@@ -3,6 +3,7 @@
  * has neither token settings nor `authenticate`, clients can claim to be any user. But if it has an API key and no `authorize`,
  * these clients may only read.
  */
+
 import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { usesTokens } from '../../config/complete.js';
@@ -12,6 +13,7 @@ import type { ClientAccess } from '../../core/access/revocations.js';
 import { ALL_GRANTS, APP_GRANTS } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkUser } from '../../wire/names.js';
+import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
 import type { AppGate } from './app-gate.js';
@@ -38,6 +40,7 @@ const GUESSES_MAX = 100;
 const GUESSES_WINDOW_MS = 60_000;
 
 export interface AuthenticatorPorts {
+  readonly userLog?: Pick<UserLog, 'onUnidentified'>;
   readonly stats: Stats;
   readonly expiry: Pick<TokenExpiry, 'keysRemoved'>;
   permissions(): Pick<Permissions, 'checkNotRevoked'>;
@@ -98,11 +101,19 @@ export class Authenticator {
    */
   authenticate(credentials: Credentials, request: IncomingMessage | null = null): Access | Promise<Access> {
     const firstConnectedAt = Date.now() - credentials.clientAgeMs;
-    const identified = this.#identify(credentials, request);
-    if (identified instanceof Promise)
-      return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client }));
-    // a new field after a spread takes a slow path in V8, and gives each object a class of its own
-    return this.#checkRevoked({ firstConnectedAt, ...identified });
+    const refuse = (error: unknown): never => {
+      if (error instanceof HalodError) this.#ports.userLog?.onUnidentified(credentials, error);
+      throw error;
+    };
+    try {
+      const identified = this.#identify(credentials, request);
+      if (identified instanceof Promise)
+        return identified.then((client) => this.#checkRevoked({ firstConnectedAt, ...client })).catch(refuse);
+      // a new field after a spread takes a slow path in V8, and gives each object a class of its own
+      return this.#checkRevoked({ firstConnectedAt, ...identified });
+    } catch (error) {
+      return refuse(error);
+    }
   }
 
   /** The access that a new token gives a connected client. It does not change what the app has decided. @throws HalodError */

@@ -80,6 +80,10 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
       );
   }
 
+  get transport(): string {
+    return 'websocket';
+  }
+
   protected readFrame(data: Buffer, isBinary: boolean): void {
     if (this.#framing === 'ws-json') {
       if (isBinary) throw new HalodError('bad-request', 'this connection uses JSON: send text messages');

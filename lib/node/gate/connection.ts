@@ -40,6 +40,7 @@ export abstract class ClientConnection
   protected wantsHeartbeats = false;
   /** Ticks of the pinger since the last message or heartbeat. */
   #quietTicks = 0;
+  #isEndLogged = false;
 
   constructor(context: NodeContext, allowance: Allowance) {
     super(context.writes);
@@ -49,6 +50,8 @@ export abstract class ClientConnection
     context.stats.clientsAccepted++;
   }
 
+  /** Its name for operators. */
+  abstract get transport(): string;
   abstract close(code: number, reason: string): void;
   abstract ping(): void;
   abstract onPingTimeout(): void;
@@ -84,6 +87,7 @@ export abstract class ClientConnection
     try {
       this.writeEntry(entry);
       if (wasMissed) this.chargeAnswer(this.queuedBytes - queuedBefore);
+      else this.context.trend.onDelivery(entry.time);
     } catch (error) {
       this.onUnexpectedError(error);
     }
@@ -92,6 +96,7 @@ export abstract class ClientConnection
   send(message: ServerMessage): void {
     if (this.isClosed) return;
     this.#newestValues?.onMessage(message);
+    this.context.userLog.onSent(this.#user, message);
     const queuedBefore = this.queuedBytes;
     try {
       this.writeMessage(message);
@@ -124,6 +129,13 @@ export abstract class ClientConnection
     this.close(code, reason);
     // in a later turn, because `endSession` calls the core, which may still be running
     setImmediate(() => this.endSession());
+  }
+
+  /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word. */
+  logEnd(why: number | string, reason: string): void {
+    if (this.#isEndLogged || this.#session === null) return;
+    this.#isEndLogged = true;
+    this.context.userLog.onDisconnect(this.#user, why, reason);
   }
 
   onTick(): void {
@@ -206,6 +218,7 @@ export abstract class ClientConnection
 
   /** Call it when the socket has closed. */
   protected socketClosed(): void {
+    this.logEnd('closed', 'the client closed the connection, or the network broke it');
     this.context.expiry.delete(this);
     this.context.backlog.delete(this);
     this.allowance?.release();

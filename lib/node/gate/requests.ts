@@ -42,8 +42,11 @@ export async function allowReading(
 }
 
 /** @throws HalodError `forbidden` */
-export function checkMayRead(client: ClientAccess, channel: string, { core: { permissions } }: NodeContext): void {
-  if (!permissions.maySubscribe(client, channel)) throw permissions.refuseReading(client, channel);
+export function checkMayRead(client: ClientAccess, channel: string, { core, userLog }: NodeContext): void {
+  if (core.permissions.maySubscribe(client, channel)) return;
+  const refusal = core.permissions.refuseReading(client, channel);
+  userLog.onRefusal(client.user, 'subscribe', channel, refusal);
+  throw refusal;
 }
 
 /** Takes the messages to `authorize` and to the publish hook if these apply, and stores them. Each has its own outcome. */
@@ -67,6 +70,7 @@ function store(access: Access, items: readonly PublishItem[], context: NodeConte
     refusalOf: (error) => context.boundary.handleError(error),
     onAnswered: (outcomes) => {
       for (const outcome of outcomes) if ('error' in outcome) context.stats.publishesRefused++;
+      if (access.user !== '') context.userLog.onSent(access.user, { type: 'published', ref: 0, results: outcomes });
       done(outcomes);
     },
   };

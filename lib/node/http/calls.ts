@@ -32,15 +32,18 @@ const ANYTHING: Schema = {};
 export const QUERY = {
   channel: { type: 'array', items: TEXT, description: 'what to read; repeatable' },
   id: { ...TEXT, description: 'the id of a message' },
-  after: { ...TEXT, description: 'now, start, or a position after which to resume' },
+  after: { ...TEXT, description: 'now, start, or a position after which to resume; in a list, its `next`' },
   last: { ...COUNT, description: 'begin with this many of the newest messages' },
   before: { ...TEXT, description: 'the position of a message; returns the newest messages before it' },
-  limit: { ...COUNT, description: 'maximum number of messages in the answer' },
+  limit: { ...COUNT, description: 'maximum number of messages or rows in the answer' },
   wait: { ...COUNT, description: 'seconds to wait for a message' },
   moves: { ...FLAG, description: 'the client follows `move` events to other nodes' },
   presence: { ...TEXT, description: 'also return who reads the channels; see the protocol' },
   user: { ...TEXT, description: 'the user, if the node does not require a token' },
   token: { ...TEXT, description: 'a JWT, if the Authorization header cannot be set' },
+  match: { ...TEXT, description: 'a pattern in which * matches any characters' },
+  sort: { ...TEXT, description: 'name, or the figure whose highest values come first' },
+  since: { ...COUNT, description: 'only samples after this time, in milliseconds since 1970' },
   node: { ...TEXT, description: 'the id of the node that holds the socket' },
   relay: { ...FLAG, description: 'do not redirect to the owner' },
   age: { ...COUNT, description: 'milliseconds since the client first connected' },
@@ -122,6 +125,32 @@ const NODE = object({
 const REVOKED = object({ nodes: COUNT, missing: COUNT });
 // `id` is null if all messages were deleted
 const DELETED = object({ channel: TEXT, id: { type: ['string', 'null'] }, copies: COUNT });
+const NUMBER: Schema = { type: 'number' };
+const NEXT: Schema = { type: ['string', 'null'], description: 'the `after` for the next page' };
+const MISSING = list(object({ node: TEXT, why: { ...TEXT, description: 'silent or not-upgraded' } }));
+const CHANNEL_FIGURES = { channel: TEXT, readers: COUNT, rate: NUMBER, messages: COUNT, bytes: COUNT, keys: COUNT };
+const USER_EVENTS = list(
+  object({
+    type: TEXT,
+    user: TEXT,
+    'action?': TEXT,
+    channel: TEXT,
+    code: TEXT,
+    message: TEXT,
+    count: COUNT,
+    time: COUNT,
+    node: TEXT,
+  }),
+);
+const SAMPLE = object({
+  time: COUNT,
+  clients: COUNT,
+  stored: NUMBER,
+  delivered: NUMBER,
+  delayMs: { type: ['integer', 'null'] },
+  memory: COUNT,
+  history: NUMBER,
+});
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
 const POLLED = {
   messages: list(MESSAGE),
@@ -269,6 +298,78 @@ const CALLS_BY_PATH = {
         }),
       ),
     }),
+  },
+  channels: {
+    method: 'GET',
+    path: '/v1/channels',
+    summary: 'list channels by name, rate, readers, bytes or keys',
+    query: ['match', 'sort', 'limit', 'after'],
+    answer: object({ channels: list(object(CHANNEL_FIGURES)), total: COUNT, next: NEXT, missing: MISSING }),
+    operator: true,
+  },
+  channelInfo: {
+    method: 'GET',
+    path: '/v1/channels/{channel}',
+    summary: "see a channel's figures, readers, retention and holders",
+    query: ['channel'],
+    answer: object({
+      ...CHANNEL_FIGURES,
+      users: list(TEXT),
+      lastPublished: { type: ['integer', 'null'] },
+      retention: { anyOf: [object({ messages: COUNT, bytes: COUNT, ageMs: COUNT, keys: COUNT }), { type: 'null' }] },
+      holders: list(NODE_ADDRESS),
+      missing: MISSING,
+    }),
+    operator: true,
+  },
+  users: {
+    method: 'GET',
+    path: '/v1/users',
+    summary: 'list connected users by name, connections or backlog, and their latest problems',
+    query: ['match', 'sort', 'limit', 'after'],
+    answer: object({
+      users: list(object({ user: TEXT, connections: COUNT, backlog: COUNT })),
+      anonymous: COUNT,
+      problems: USER_EVENTS,
+      next: NEXT,
+      missing: MISSING,
+    }),
+    operator: true,
+  },
+  userInfo: {
+    method: 'GET',
+    path: '/v1/users/{user}',
+    summary: "see a user's connections, and the latest refusals, gaps and disconnects",
+    answer: object({
+      user: TEXT,
+      connections: list(object({ node: TEXT, transport: TEXT, ageMs: COUNT, channels: list(TEXT), backlog: COUNT })),
+      refusals: USER_EVENTS,
+      gaps: USER_EVENTS,
+      disconnects: USER_EVENTS,
+      missing: MISSING,
+    }),
+    operator: true,
+  },
+  why: {
+    method: 'GET',
+    path: '/v1/why',
+    summary: 'learn why the user in `user` does or does not get a channel',
+    query: ['channel'],
+    hasOneChannel: true,
+    answer: object({ user: TEXT, channel: TEXT, reason: TEXT, message: TEXT, missing: MISSING }),
+    operator: true,
+  },
+  trends: {
+    method: 'GET',
+    path: '/v1/trends',
+    summary: "read each node's figures of the last five minutes",
+    query: ['since'],
+    answer: object({
+      nodes: list(object({ node: TEXT, samples: list(SAMPLE) })),
+      marks: list(object({ time: COUNT, node: TEXT, change: TEXT })),
+      missing: MISSING,
+    }),
+    operator: true,
   },
   backup: {
     method: 'GET',

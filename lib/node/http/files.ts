@@ -73,6 +73,7 @@ export class StaticFiles {
   readonly #assets: string;
   /** Read at the first request, and then kept. */
   #files: Promise<ReadonlyMap<string, StaticFile>> | null = null;
+  #pageFiles: Promise<ReadonlyMap<string, StaticFile>> | null = null;
 
   /** `hasConsolePage`: false if `/console` is only at the admin port. The client module is served here either way. */
   constructor(options: { readonly console: boolean; readonly assets: string }, hasConsolePage: boolean) {
@@ -93,14 +94,16 @@ export class StaticFiles {
   /** Sends the file. If there is none, sends nothing and resolves with false. */
   async send({ path, search }: Target, response: ServerResponse): Promise<boolean> {
     this.#files ??= this.#load();
-    const files = await this.#files;
     const name = nameOf(path);
+    const isOfPage = this.#hasConsolePage && /^\/console(?:\/?$|\/assets\/)/.test(name);
+    if (isOfPage) this.#pageFiles ??= loadConsolePage();
+    const files = await (isOfPage ? this.#pageFiles! : this.#files);
     const file = files.get(name) ?? (name.endsWith('/') ? files.get(`${name}index.html`) : undefined);
     if (file === undefined) {
       // links in a directory's page need the slash; the location is relative, because the node may be below a path
       if (files.has(`${name}/index.html`)) return redirect(response, `./${path.split('/').at(-1)}/${search}`);
       // if the app has no start page, `/` leads to the console
-      return path === '/' && files.has('/console') && redirect(response, '/console');
+      return path === '/' && this.#hasConsolePage && redirect(response, '/console');
     }
     response.setHeader('etag', file.etag);
     response.setHeader('cache-control', 'no-cache');
@@ -132,13 +135,16 @@ export class StaticFiles {
       await addDirectory(files, compiledPath('client'), '/console/client');
       await addDirectory(files, compiledPath('wire'), '/console/wire');
     }
-    if (this.#hasConsolePage) {
-      await addDirectory(files, compiledPath('console/assets'), '/console/assets');
-      const page = files.get('/console/assets/index.html');
-      if (page !== undefined) files.set('/console', page).set('/console/', page);
-    }
     return files;
   }
+}
+
+/** The console's page with its chart library, which a node only reads once the page is opened. */
+async function loadConsolePage(): Promise<ReadonlyMap<string, StaticFile>> {
+  const files = new Map<string, StaticFile>();
+  await addDirectory(files, compiledPath('console/assets'), '/console/assets');
+  const page = files.get('/console/assets/index.html');
+  return page === undefined ? files : files.set('/console', page).set('/console/', page);
 }
 
 /** The key of the file at this path; one that no file has if the path is not valid. macOS stores accents as separate characters. */

@@ -61,7 +61,7 @@ function single(query: URLSearchParams, name: string): string | null {
   return query.get(name);
 }
 
-function decoded(encoded: string, name: string): string {
+export function decoded(encoded: string, name: string): string {
   try {
     return decodeURIComponent(encoded);
   } catch {

@@ -1,4 +1,5 @@
 /** Handles the HTTP calls: first the checks that all of them share, then a method for each. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { historyAnswer } from '../../core/history/history-answer.js';
@@ -14,6 +15,7 @@ import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { admitRequest, allowReading, checkMayRead } from '../gate/requests.js';
+import { Inspector } from '../inspection/inspector.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -23,6 +25,7 @@ import { sendBackup } from './backup.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
 import { describeNode, describeUser } from './hello.js';
+import { INSPECTION_CALLS, type InspectionCall } from './inspection-calls.js';
 import { Metrics } from './metrics.js';
 import { openApiOf } from './openapi.js';
 import { publish } from './publish.js';
@@ -119,6 +122,12 @@ export class Router {
       user: (call) => this.#user(call),
       cluster: (call) => this.#cluster(call),
       sources: (call) => this.#sources(call),
+      channels: (call) => this.#inspect(call, INSPECTION_CALLS.channels),
+      channelInfo: (call) => this.#inspect(call, INSPECTION_CALLS.channelInfo),
+      users: (call) => this.#inspect(call, INSPECTION_CALLS.users),
+      userInfo: (call) => this.#inspect(call, INSPECTION_CALLS.userInfo),
+      why: (call) => this.#inspect(call, INSPECTION_CALLS.why),
+      trends: (call) => this.#inspect(call, INSPECTION_CALLS.trends),
       backup: (call) => this.#backup(call),
       drain: (call) => this.#drain(call),
       disconnect: (call) => this.#revoke(call, disconnect),
@@ -371,6 +380,11 @@ export class Router {
   async #sources(call: Call): Promise<void> {
     this.#context.authenticator.requireApp(await this.#admit(call));
     sendJson(call.response, 200, JSON.stringify({ sources: (await this.#context.sources?.list()) ?? [] }));
+  }
+
+  async #inspect(call: Call, ask: InspectionCall): Promise<void> {
+    this.#context.authenticator.requireApp(await this.#admit(call));
+    sendJson(call.response, 200, JSON.stringify(await ask(new Inspector(this.#context), call.target.query, call.rest)));
   }
 
   async #backup(call: Call): Promise<void> {

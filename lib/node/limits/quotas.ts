@@ -2,10 +2,12 @@
  * Finds the quotas of a connection or a request: that of its address and, once the user is known, that of the user. Apps
  * with the API key have no quotas.
  */
+
 import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
 import { HalodError } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
+import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import { ClientAddresses } from './client-address.js';
 import { type Pausable, Quota, type QuotaLimits } from './quota.js';
@@ -46,6 +48,7 @@ class QuotasByName {
 type QuotasOptions = Pick<NodeOptions, `${'user' | 'address'}${Capitalize<keyof QuotaLimits>}` | 'trustProxy'>;
 
 export interface QuotasPorts {
+  readonly userLog?: Pick<UserLog, 'onRefusal'>;
   readonly stats: Stats;
   now(): number;
   /** Logs a warning for operators. */
@@ -58,10 +61,12 @@ export class Quotas {
   readonly #clientAddresses: ClientAddresses;
   readonly #byUser: QuotasByName;
   readonly #byAddress: QuotasByName;
+  readonly #userLog: QuotasPorts['userLog'];
 
-  constructor(options: QuotasOptions, { stats, now, warn }: QuotasPorts) {
+  constructor(options: QuotasOptions, { stats, now, warn, userLog }: QuotasPorts) {
     this.turnBudget = new TurnBudget(now);
     this.#stats = stats;
+    this.#userLog = userLog;
     this.#clientAddresses = new ClientAddresses(options.trustProxy, warn);
     const userLimits = {
       connections: options.userConnections,
@@ -94,9 +99,10 @@ export class Quotas {
   /** @throws HalodError `too-many` */
   connectUser(user: string, kind: 'connection' | 'poll'): Quota | null {
     const quota = this.#byUser.of(user);
-    if (quota !== null && !quota.connect(kind))
-      throw this.#refusal(`too many connections of this user; ${quota.connectLimit('user')}`);
-    return quota;
+    if (quota === null || quota.connect(kind)) return quota;
+    const refusal = this.#refusal(`too many connections of this user; ${quota.connectLimit('user')}`);
+    this.#userLog?.onRefusal(user, 'connect', '', refusal);
+    throw refusal;
   }
 
   /** Whether the address of the request has limits. */

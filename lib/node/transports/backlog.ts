@@ -11,6 +11,7 @@ export interface ClientBacklog {
   readonly waitingBytes: number;
   /** Closes the connection without a close frame, because a client that does not read would not get it. */
   terminate(): void;
+  logEnd?(why: string, reason: string): void;
 }
 
 /** The answers on one connection that its client has not read yet. */
@@ -80,6 +81,7 @@ export class ClientBacklogs {
       if (this.#bytes <= this.#bytesMax * TARGET_SHARE) break;
       this.#set(client, 0);
       this.#stats.closedSlow++;
+      client.logEnd?.('slow', 'slow clients have used up --client-memory');
       client.terminate();
     }
   }

@@ -15,7 +15,7 @@ export interface HttpPollRequest extends Omit<LongPollRequest, keyof Access> {
 export function poll(request: HttpPollRequest, context: NodeContext, disconnected: AbortSignal): Promise<string> {
   const { access, ...rest } = request;
   const { user, grants, firstConnectedAt, info } = access;
-  const { core, stats, pinger, boundary } = context;
+  const { core, stats, pinger, boundary, userLog } = context;
   return new Promise((resolve, reject) => {
     if (disconnected.aborted) return;
     let timer: NodeJS.Timeout | undefined;
@@ -53,6 +53,16 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           clearTimeout(timer);
           pinger.delete(pingable);
           stats.deliveries += longPoll.messages.length;
+          for (const { channel, reason } of longPoll.gaps) userLog.onGap(user, channel, reason);
+          if (error !== null) userLog.onDisconnect(user, error.code, error.message);
+          else if (!disconnected.aborted)
+            userLog.onPollAnswered({
+              user,
+              grants,
+              firstConnectedAt,
+              channels: rest.positions.channels,
+              time: Date.now(),
+            });
           // later, because `release` calls the core, which may still be running
           const answer = (): void => {
             stats.polls--;

@@ -78,6 +78,10 @@ export class StreamConnection extends ClientConnection {
     this.#open(request);
   }
 
+  get transport(): string {
+    return this.#framing;
+  }
+
   protected writeEntry(entry: Entry): void {
     if (this.#sharesFrames) {
       this.#lastPosition = positionOf(entry);
@@ -127,6 +131,7 @@ export class StreamConnection extends ClientConnection {
 
   close(code: number, reason: string): void {
     if (this.isClosed) return;
+    this.logEnd(code, reason);
     this.#includeLastEntry();
     this.#pushJson('close', JSON.stringify({ type: 'close', code, reason }));
     this.flush();
@@ -172,6 +177,7 @@ export class StreamConnection extends ClientConnection {
   }
 
   protected closeSlow(): void {
+    this.logEnd(CLOSE.slow, 'too much is waiting to be read');
     this.#endSocket();
     setImmediate(() => this.endSession());
   }

@@ -71,6 +71,7 @@ export abstract class WebSocketConnection<Command> extends ClientGate<Command> i
 
   close(code: number, reason: string): void {
     if (this.isClosed) return;
+    this.logEnd(code, reason);
     this.flush();
     this.dropInput();
     this.keepSocket(false);
@@ -132,6 +133,7 @@ export abstract class WebSocketConnection<Command> extends ClientGate<Command> i
     // on a slow link, the answer may wait behind a large frame that is still arriving
     if (!this.isClosed && (this.socket?.bytesRead ?? 0) > this.#bytesReadAtPing) return;
     this.context.stats.closedSilent++;
+    this.logEnd('silent', 'the client did not answer a ping');
     this.#ws.terminate();
   }
 

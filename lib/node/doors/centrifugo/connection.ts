@@ -48,6 +48,10 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
   }
 
+  get transport(): string {
+    return 'centrifugo';
+  }
+
   // commands
 
   protected readFrame(data: Buffer): void {
@@ -282,12 +286,14 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   /** With a code of Centrifugo's protocol, or of the app. */
   disconnect(code: number, reason: string): void {
     if (this.isClosed) return;
+    this.logEnd('dismissed', `${reason} (${code})`);
     super.close(code, reason);
     setImmediate(() => this.endSession());
   }
 
   /** Translates the codes of halod, which begin at 4000. */
   override close(code: number, reason: string): void {
+    this.logEnd(code, reason);
     const why = code < 4_000 ? { code, reason } : disconnectOf(code);
     super.close(why.code, why.reason);
   }

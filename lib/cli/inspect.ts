@@ -1,0 +1,184 @@
+/** `halod channels`, `halod users` and `halod why`: what goes on inside the whole cluster. */
+import type { WireMessage } from '../wire/client.js';
+import {
+  CHANNEL_SORTS,
+  type ChannelInfo,
+  type ChannelList,
+  type ClusterWide,
+  type Explanation,
+  USER_SORTS,
+  type UserIncident,
+  type UserInfo,
+  type UserList,
+} from '../wire/inspection.js';
+import { formatAge, formatSize } from '../wire/units.js';
+import { checkArgument } from './arguments.js';
+import { CommandError, EXIT, UsageError } from './failure.js';
+import { exactJson, parseWithLongNumbers } from './long-numbers.js';
+import { colour, countOf, escaped, formatCount, formatTable, note, printLine } from './output.js';
+import { type CommonOptions, call } from './request.js';
+
+export interface ListFlags extends CommonOptions {
+  readonly match?: string;
+  readonly sort?: string;
+  readonly limit?: number;
+  readonly after?: string;
+}
+
+/** Of one channel, the newest messages and the first keys are shown. */
+const MESSAGES_SHOWN = 10;
+const KEYS_SHOWN = 20;
+const DATA_LENGTH_MAX = 100;
+
+export async function runChannels(channel: string | undefined, flags: ListFlags): Promise<number> {
+  if (channel !== undefined) return showChannel(channel, flags);
+  return show(await get<ChannelList>(flags, 'channels', listQuery(flags, CHANNEL_SORTS)), flags, (list) => {
+    const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
+      return [channel, ...[readers, rate, messages].map(formatCount), formatSize(bytes), formatCount(keys)];
+    });
+    printTable(['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'], rows);
+    note(`${formatCount(rows.length)} of ${countOf(list.total, 'channel')}${moreOf(list)}`);
+  });
+}
+
+async function showChannel(channel: string, flags: ListFlags): Promise<number> {
+  checkArgument('channel', channel);
+  const info = await get<ChannelInfo>(flags, 'channels/', { channel });
+  // these two need the owner, and the rest is worth showing without it
+  const [{ messages }, { state }] = await Promise.all([
+    info.messages > 0
+      ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN })
+      : { messages: [] },
+    info.keys > 0 ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }) : { state: {} },
+  ]);
+  return show({ ...info, state, latest: messages }, flags, ({ retention: kept, users, holders }) => {
+    const limits = kept && [
+      countOf(kept.messages, 'message'),
+      formatSize(kept.bytes),
+      formatAge(kept.ageMs),
+      countOf(kept.keys, 'key'),
+    ];
+    const facts = {
+      readers: formatCount(info.readers) + (users.length > 0 ? `: ${users.join(', ')}` : ''),
+      rate: `${info.rate} per second`,
+      holds: `${countOf(info.messages, 'message')}, ${countOf(info.keys, 'key')}, ${formatSize(info.bytes)}`,
+      retention: limits?.join(', ') ?? 'unknown',
+      holders: holders.map(({ id, url }, i) => `${id} ${url}${i === 0 ? ' (owner)' : ''}`).join(', '),
+    };
+    for (const [name, text] of Object.entries(facts)) printLine(`${colour('dim', name.padEnd(10))} ${escaped(text)}`);
+    const values = Object.entries(state).slice(0, KEYS_SHOWN);
+    printTable(
+      ['key', 'value'],
+      values.map(([key, value]) => [key, shortJson(value)]),
+      'State',
+    );
+    printTable(
+      ['when', 'sender', 'data'],
+      messages.map((m) => [ago(m.time), m.user ?? '-', shortJson(m.data)]),
+      'Latest messages',
+    );
+    if (channel.includes('*')) note('this is one channel with a * in its name; to list by a pattern, use --match');
+  });
+}
+
+export async function runUsers(user: string | undefined, flags: ListFlags): Promise<number> {
+  if (user !== undefined) return showUser(user, flags);
+  return show(await get<UserList>(flags, 'users', listQuery(flags, USER_SORTS)), flags, (list) => {
+    const rows = list.users.map(({ user, connections, backlog }) => [
+      user,
+      formatCount(connections),
+      formatSize(backlog),
+    ]);
+    printTable(['user', '>connections', '>backlog'], rows);
+    note(`${countOf(rows.length, 'user')}, and ${countOf(list.anonymous, 'anonymous connection')}${moreOf(list)}`);
+    printTable(
+      ['user', ...EVENT_TITLES],
+      list.problems.map((event) => [event.user || '-', ...cellsOf(event)]),
+      'Latest problems',
+    );
+  });
+}
+
+async function showUser(user: string, flags: ListFlags): Promise<number> {
+  checkArgument('user', user);
+  return show(await get<UserInfo>(flags, 'users/', { user }), flags, ({ connections, refusals, gaps, disconnects }) => {
+    const rows = connections.map(({ node, transport, ageMs, backlog, channels }) => {
+      return [node, transport, formatAge(ageMs), formatSize(backlog), channels.join(', ')];
+    });
+    printTable(['node', 'transport', '>age', '>backlog', 'channels'], rows);
+    if (rows.length === 0) printLine(`${escaped(user)} is not connected`);
+    const events = [...refusals, ...gaps, ...disconnects].sort((a, b) => b.time - a.time);
+    printTable(EVENT_TITLES, events.map(cellsOf), 'Latest refusals, gaps and disconnects');
+  });
+}
+
+export async function runWhy(user: string, channel: string, flags: CommonOptions): Promise<number> {
+  checkArgument('user', user);
+  checkArgument('channel', channel);
+  return show(await get<Explanation>(flags, 'why', { user, channel }), flags, ({ message }) =>
+    printLine(escaped(message)),
+  );
+}
+
+function listQuery({ match, sort, limit, after }: ListFlags, sorts: readonly string[]) {
+  if (sort !== undefined && !sorts.includes(sort)) throw new UsageError(`--sort must be one of ${sorts.join(', ')}`);
+  return { match, sort, limit, after };
+}
+
+async function get<T>(
+  flags: CommonOptions,
+  name: string,
+  query: Record<string, string | number | undefined>,
+): Promise<T> {
+  const given = Object.entries(query).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]]));
+  try {
+    return await call<T>(flags, `/v1/${name}?${new URLSearchParams(given)}`, undefined, 'GET', parseWithLongNumbers);
+  } catch (error) {
+    if (!(error instanceof CommandError) || !error.message.startsWith('there is nothing at')) throw error;
+    throw new CommandError('not-upgraded', `${error.message}; check --node, or upgrade that node`);
+  }
+}
+
+function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: (answer: T) => void): number {
+  if (json) printLine(escaped(exactJson(answer)));
+  else print(answer);
+  for (const { node, why } of answer.missing) {
+    const reason = why === 'silent' ? 'has not answered' : 'runs an earlier release';
+    note(colour('yellow', `incomplete: node ${escaped(node)} ${reason}`, process.stderr));
+  }
+  return EXIT.done;
+}
+
+/** A title that begins with `>` is aligned to the right. Prints nothing without rows. */
+function printTable(titles: readonly string[], rows: readonly string[][], heading = ''): void {
+  if (rows.length === 0) return;
+  if (heading !== '') printLine(`\n${colour('bold', heading)}`);
+  const columns = titles.map((title) =>
+    title[0] === '>' ? { title: title.slice(1), align: 'right' as const } : { title },
+  );
+  for (const line of formatTable(
+    columns,
+    rows.map((row) => row.map(escaped)),
+  ))
+    printLine(line);
+}
+
+const EVENT_TITLES = ['when', 'what', 'channel', 'why'];
+
+function cellsOf({ time, type, action, count, channel, code, message }: UserIncident): string[] {
+  const what = (action === undefined ? type : `${action} refused`) + (count > 1 ? ` ×${formatCount(count)}` : '');
+  return [ago(time), what, channel || '-', `${code}: ${message}`];
+}
+
+function moreOf({ next }: { readonly next: string | null }): string {
+  return next === null ? '' : `; for more, add --after ${escaped(JSON.stringify(next))}`;
+}
+
+function shortJson(data: unknown): string {
+  const json = exactJson(data);
+  return json.length > DATA_LENGTH_MAX ? `${json.slice(0, DATA_LENGTH_MAX)}…` : json;
+}
+
+function ago(time: number): string {
+  return `${formatAge(Date.now() - time)} ago`;
+}

@@ -1,0 +1,173 @@
+/** Answers one question of an operator for the whole cluster: asks all nodes, and adds up what they say. */
+import type { Reports } from '../../core/surveys.js';
+import { HalodError } from '../../wire/errors.js';
+import type { NodeId } from '../../wire/ids.js';
+import {
+  CHANNEL_SORTS,
+  type ChannelInfo,
+  type ChannelList,
+  type ChannelListOptions,
+  type Explanation,
+  type ListOptions,
+  type Trends,
+  USER_SORTS,
+  type UserIncident,
+  type UserInfo,
+  type UserList,
+  type UserListOptions,
+} from '../../wire/inspection.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkChannel, checkName } from '../../wire/names.js';
+import { query } from '../core-queries.js';
+import type { NodeContext } from '../node-context.js';
+import { READERS_NAMED_MAX } from './local-channels.js';
+import { newest, PROBLEMS_MAX } from './local-users.js';
+import type { AnswerOf, ArgumentOf, Topic } from './questions.js';
+import { byRank, type Ranked, type RankQuestion } from './ranking.js';
+import { EVENTS_PER_USER } from './user-log.js';
+import { explain } from './why.js';
+
+const ROWS_DEFAULT = 100;
+export const ROWS_MAX = 1_000;
+/** These figures are sums over all nodes. So each node names its first `ROWS_MAX`, however few the caller wants. */
+const SUMMED = ['readers', 'connections', 'backlog'];
+
+type Context = Pick<NodeContext, 'core' | 'trend' | 'now' | 'requestFlush'>;
+
+/** Each method throws a HalodError if an argument is not valid, or the node is starting. */
+export class Inspector {
+  readonly #context: Context;
+  readonly #missing = new Map<NodeId, 'silent' | 'not-upgraded'>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  async channels(options: ChannelListOptions): Promise<ChannelList> {
+    const { question, limit } = readOptions(options, CHANNEL_SORTS);
+    const ranks = await this.#ask('rankChannels', question);
+    const names = firstOfAll(ranks, question);
+    const { rows, next } = pageOf(await this.#ask('channelFigures', names), 'channel', question, limit);
+    return { channels: rows, total: sum(ranks, 'total'), next, ...this.#coverage };
+  }
+
+  async channel(channel: string): Promise<ChannelInfo> {
+    checkChannel(channel);
+    const parts = await this.#ask('channel', channel);
+    const { lastPublished = null, retention = null } = parts.find((part) => part.retention !== null) ?? {};
+    const { owner, copies } = this.#context.core.locate(channel);
+    return {
+      channel,
+      readers: sum(parts, 'readers'),
+      rate: sum(parts, 'rate'),
+      messages: sum(parts, 'messages'),
+      bytes: sum(parts, 'bytes'),
+      keys: sum(parts, 'keys'),
+      users: [...new Set(parts.flatMap(({ users }) => users))].sort().slice(0, READERS_NAMED_MAX),
+      lastPublished,
+      retention,
+      holders: [owner, ...copies],
+      ...this.#coverage,
+    };
+  }
+
+  async users(options: UserListOptions): Promise<UserList> {
+    const { question, limit } = readOptions(options, USER_SORTS);
+    const ranks = await this.#ask('rankUsers', question);
+    const names = firstOfAll(ranks, question);
+    const { rows, next } = pageOf(await this.#ask('userFigures', names), 'user', question, limit);
+    const problems = ranks.flatMap((rank) => rank.problems);
+    const anonymous = sum(ranks, 'anonymous');
+    return { users: rows, anonymous, problems: newest(problems, PROBLEMS_MAX), next, ...this.#coverage };
+  }
+
+  async user(user: string): Promise<UserInfo> {
+    const { connections, events } = await this.#user(user, '');
+    const latest = (type: UserIncident['type']): UserIncident[] =>
+      events.filter((event) => event.type === type).slice(0, EVENTS_PER_USER);
+    return {
+      user,
+      connections: connections.map(({ isSubscribed, isCatchingUp, refusal, ...connection }) => connection),
+      refusals: latest('refusal'),
+      gaps: latest('gap'),
+      disconnects: latest('disconnect'),
+      ...this.#coverage,
+    };
+  }
+
+  async why(user: string, channel: string): Promise<Explanation> {
+    checkChannel(channel);
+    const [ofUser, info] = await Promise.all([this.#user(user, channel), this.channel(channel)]);
+    const isUnused = info.lastPublished === null && info.rate === 0;
+    const [similar] = isUnused ? (await this.#ask('similarChannel', channel)).flat().sort(byRank) : [];
+    const facts = { user, ...ofUser, channel: info, similar: similar?.[0], now: Date.now(), ...this.#coverage };
+    return { user, channel, ...explain(facts), ...this.#coverage };
+  }
+
+  /** `after`: only samples after this time. */
+  async trends(after: number): Promise<Trends> {
+    return { nodes: await this.#ask('trend', after), marks: this.#context.trend.marks, ...this.#coverage };
+  }
+
+  async #user(user: string, channel: string): Promise<AnswerOf<'user'>> {
+    checkName(user, LIMITS.userBytesMax, 'bad-request', 'a user name');
+    const parts = await this.#ask('user', { user, channel });
+    const events = parts.flatMap((part) => part.events);
+    return { connections: parts.flatMap((part) => part.connections), events: newest(events, events.length) };
+  }
+
+  get #coverage(): Pick<Trends, 'missing'> {
+    return { missing: [...this.#missing].map(([node, why]) => ({ node, why })) };
+  }
+
+  /** Does not wait again for a node that is already missing. */
+  async #ask<T extends Topic>(topic: T, argument: ArgumentOf<T>): Promise<AnswerOf<T>[]> {
+    const { core, now } = this.#context;
+    const [question, skipped] = [JSON.stringify([topic, argument]), [...this.#missing.keys()]];
+    const { reports, missing } = await query<Reports>(this.#context, (done) =>
+      core.inspect(question, skipped, done, now()),
+    );
+    for (const [node, why] of missing) this.#missing.set(node, why);
+    return reports.map((report) => JSON.parse(report) as AnswerOf<T>);
+  }
+}
+
+/** @throws HalodError `bad-request` */
+function readOptions(options: ListOptions<string>, sorts: readonly string[]) {
+  const { match = '*', sort = 'name', limit = ROWS_DEFAULT, after = '' } = options;
+  checkName(match, LIMITS.channelBytesMax, 'bad-request', 'match');
+  if (!sorts.includes(sort)) throw new HalodError('bad-request', `sort must be one of ${sorts.join(', ')}`);
+  if (!Number.isInteger(limit) || limit < 1) throw new HalodError('bad-request', 'limit must be a whole number from 1');
+  if (after !== '') checkName(after, LIMITS.channelBytesMax, 'bad-request', 'after');
+  if (after !== '' && sort !== 'name') throw new HalodError('bad-request', 'after is only for the order by name');
+  const rows = Math.min(limit, ROWS_MAX);
+  // one more shows whether there is a next page
+  return { question: { match, sort, after, count: SUMMED.includes(sort) ? ROWS_MAX : rows + 1 }, limit: rows };
+}
+
+/** The names for which all nodes are then asked, because one that was not among a node's first may still have a share there. */
+function firstOfAll(ranks: readonly { readonly first: readonly Ranked[] }[], { count }: RankQuestion): string[] {
+  const sums = new Map<string, number>();
+  for (const { first } of ranks) for (const [name, value] of first) sums.set(name, value + (sums.get(name) ?? 0));
+  return [...sums]
+    .sort(byRank)
+    .slice(0, count)
+    .map(([name]) => name);
+}
+
+/** Adds up the nodes' figures for each name. */
+function pageOf<Row extends object>(shares: Row[][], key: keyof Row, { sort }: RankQuestion, limit: number) {
+  const sums = new Map<string, Record<string, number>>();
+  for (const share of shares.flat()) {
+    const known = sums.get(share[key] as string);
+    if (known === undefined) sums.set(share[key] as string, share as Record<string, number>);
+    else for (const [field, value] of Object.entries(share)) if (field !== key) known[field]! += value as number;
+  }
+  const ranked = [...sums].map(([name, row]): Ranked => [name, row[sort] ?? 0]).sort(byRank);
+  const rows = ranked.slice(0, limit).map(([name]) => sums.get(name) as Row);
+  return { rows, next: sort === 'name' && ranked.length > limit ? ranked[limit - 1]![0] : null };
+}
+
+function sum<Field extends string>(parts: readonly Record<Field, number>[], field: Field): number {
+  return parts.reduce((total, part) => total + part[field], 0);
+}

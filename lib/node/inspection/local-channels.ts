@@ -1,0 +1,132 @@
+/** What this node knows of channels. It counts its own readers of any channel, and all else only of those that it owns. */
+import { ruleOf } from '../../core/channel/options.js';
+import type { Core } from '../../core/node.js';
+import { isOfSource } from '../../core/session/grants.js';
+import { SessionReader } from '../../core/session/session.js';
+import { COST } from '../../core/slices.js';
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import type { ChannelFigures, ChannelInfo } from '../../wire/inspection.js';
+import { Ranking, type RankQuestion, type Scan } from './ranking.js';
+
+export const READERS_NAMED_MAX = 100;
+/** A slice reads the clock after each step, which takes as long as looking at a channel. So a step looks at this many. */
+const CHANNELS_PER_STEP = 16;
+
+type Stored = Omit<ChannelFigures, 'channel' | 'readers'>;
+const NOTHING: Stored = { rate: 0, messages: 0, bytes: 0, keys: 0 };
+
+export class LocalChannels {
+  readonly #core: Core;
+  readonly #time: number;
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.#time = core.clock.at(core.slices.now);
+  }
+
+  /** `total` counts the matching channels that this node owns. A user's own channel that is empty needs a pattern with `@`. */
+  *rank(question: RankQuestion) {
+    const { match, sort } = question;
+    const { feeds } = this.#core;
+    const ranking = new Ranking(question);
+    const isListed = (name: string, stored: Stored): boolean =>
+      stored.bytes + stored.rate > 0 || (feeds.hasReaders(name) && (match[0] === '@' || name[0] !== '@'));
+    let total = 0;
+    yield* this.#visitOwned((name, stored) => {
+      if (!isListed(name, stored) || !ranking.matches(name)) return;
+      total++;
+      ranking.add(name, sort === 'readers' ? this.#readersOf(name).length : (stored[sort as keyof Stored] ?? 0));
+    });
+    for (const name of sort === 'readers' ? feeds.channels() : []) {
+      const isCandidate = !this.#owns(name) && isListed(name, NOTHING) && ranking.matches(name);
+      const readers = isCandidate ? this.#readersOf(name).length : 0;
+      if (readers > 0) ranking.add(name, readers);
+      yield COST.check + readers * COST.glance;
+    }
+    return { first: ranking.first(), total };
+  }
+
+  *figures(names: readonly string[]): Scan<ChannelFigures[]> {
+    const all: ChannelFigures[] = [];
+    for (const channel of names) {
+      const readers = this.#readersOf(channel).length;
+      all.push({ channel, readers, ...(this.#owns(channel) ? this.#stored(channel) : NOTHING) });
+      yield COST.item + readers * COST.glance;
+    }
+    return all;
+  }
+
+  *describe(name: string): Scan<Omit<ChannelInfo, 'holders' | 'missing'>> {
+    const [figures] = yield* this.figures([name]);
+    const named = this.#readersOf(name).filter(({ session }) => session.user !== '');
+    const users = named.slice(0, READERS_NAMED_MAX).map(({ session }) => session.user);
+    if (!this.#owns(name)) return { ...figures!, users, lastPublished: null, retention: null };
+    const { store } = this.#core.channels;
+    const lastPublished = Math.floor((store.channel(name)?.lastStamp ?? 0) / STAMPS_PER_MS) || null;
+    const retention = { ...ruleOf(store.options, name).history, keys: store.keys.limitsOf(name).keys };
+    return { ...figures!, users, lastPublished, retention };
+  }
+
+  /** The busiest channel with messages that may have been meant by this name. */
+  *similarTo(name: string) {
+    const ranking = new Ranking({ match: '*', sort: 'rate', after: '', count: 1 });
+    const meant = name.toLowerCase();
+    yield* this.#visitOwned((other, { rate, messages }) => {
+      if (rate + messages > 0 && other !== name && isSlip(meant, other.toLowerCase())) ranking.add(other, rate);
+    });
+    return ranking.first();
+  }
+
+  /** Visits each channel that this node owns, and that is stored, has readers on any node, or has had ephemeral messages. */
+  *#visitOwned(visit: (name: string, stored: Stored) => void): Scan<void> {
+    const { feeds, channels } = this.#core;
+    const { store } = channels;
+    let seen = 0;
+    for (const channel of store.channels) {
+      const { name } = channel;
+      if (channels.owns(channel.slot.number) && !isOfSource(name)) visit(name, this.#stored(name, channel));
+      if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
+    }
+    for (const names of [feeds.channels(), this.#unreadEphemeral()]) {
+      for (const name of names) {
+        if (this.#owns(name) && store.channel(name) === undefined && !isOfSource(name)) visit(name, this.#stored(name));
+        if (++seen % CHANNELS_PER_STEP === 0) yield CHANNELS_PER_STEP * COST.check;
+      }
+    }
+  }
+
+  *#unreadEphemeral(): Iterable<string> {
+    const { feeds } = this.#core;
+    for (const name of feeds.ephemeralRates.channels()) if (!feeds.hasReaders(name)) yield name;
+  }
+
+  #owns(name: string): boolean {
+    return this.#core.channels.owns(this.#core.placement.slotOf(name));
+  }
+
+  #stored(name: string, channel = this.#core.channels.store.channel(name)): Stored {
+    const keys = this.#core.channels.store.keys.of(name);
+    const rate = (channel?.rateAt(this.#time) ?? 0) + this.#core.feeds.ephemeralRates.rateOf(name, this.#time);
+    return {
+      rate: Math.round(rate * 100) / 100,
+      messages: channel?.messages ?? 0,
+      bytes: (channel?.bytes ?? 0) + (keys?.bytes ?? 0),
+      keys: keys?.count ?? 0,
+    };
+  }
+
+  #readersOf(name: string): SessionReader[] {
+    const readers = this.#core.feeds.readersOf(name);
+    return readers.filter((reader): reader is SessionReader => reader instanceof SessionReader && reader.isClient);
+  }
+}
+
+/** The names differ in up to two neighbouring characters. Those are no digits, because `order:7` is not a slip for `order:8`. */
+function isSlip(a: string, b: string): boolean {
+  const shorter = Math.min(a.length, b.length);
+  let [start, end] = [0, 0];
+  while (start < shorter && a[start] === b[start]) start++;
+  while (start + end < shorter && a[a.length - 1 - end] === b[b.length - 1 - end]) end++;
+  if (Math.max(a.length, b.length) - start - end > 2 || start + end < 3 || a[0] === '@') return false;
+  return !/\d/.test(a.slice(start, a.length - end) + b.slice(start, b.length - end));
+}

@@ -1,0 +1,136 @@
+/** What this node knows of users: their connections, and what has lately gone wrong for them. */
+import { whyRefused } from '../../core/access/refusal-reason.js';
+import type { ClientAccess } from '../../core/access/revocations.js';
+import type { Core } from '../../core/node.js';
+import type { Session } from '../../core/session/session.js';
+import { COST } from '../../core/slices.js';
+import type { ConnectionInfo, UserFigures, UserIncident } from '../../wire/inspection.js';
+import { ClientConnection } from '../gate/connection.js';
+import { Ranking, type RankQuestion, type Scan } from './ranking.js';
+import type { LoggedEvent, UserLog } from './user-log.js';
+
+export const PROBLEMS_MAX = 20;
+/** An answer describes no more connections of a user on one node, and no more channels in all of them. */
+const CONNECTIONS_MAX = 1_000;
+const CHANNELS_MAX = 10_000;
+/** Disconnects that are no sign of trouble. */
+const USUAL_ENDS = ['closed', 'draining'];
+
+/** How a connection stands with one channel. `refusal`: why it may not read it. */
+export interface Standing extends ConnectionInfo {
+  readonly isSubscribed: boolean;
+  readonly isCatchingUp: boolean;
+  readonly refusal: string | null;
+}
+
+export class LocalUsers {
+  readonly #core: Core;
+  readonly #log: UserLog;
+
+  constructor(core: Core, log: UserLog) {
+    this.#core = core;
+    this.#log = log;
+  }
+
+  *rank(question: RankQuestion) {
+    const ranking = new Ranking(question);
+    const users = yield* this.#count((user) => user === '' || ranking.matches(user));
+    for (const figures of users.values()) {
+      ranking.add(figures.user, question.sort === 'name' ? 0 : figures[question.sort as 'connections' | 'backlog']);
+      yield COST.check;
+    }
+    let problems: LoggedEvent[] = [];
+    for (const events of this.#log.events()) {
+      problems.push(...events.filter((event) => isProblem(event) && ranking.matches(event.user)));
+      if (problems.length > 2 * PROBLEMS_MAX) problems = newest(problems, PROBLEMS_MAX);
+      yield COST.item;
+    }
+    const anonymous = users.get('')?.connections ?? 0;
+    return { first: ranking.first(), anonymous, problems: this.#withNode(newest(problems, PROBLEMS_MAX)) };
+  }
+
+  *figures(names: readonly string[]): Scan<UserFigures[]> {
+    const wanted = new Set(names);
+    return [...(yield* this.#count((user) => wanted.has(user))).values()];
+  }
+
+  /** `channel`: the one that `Standing` is about, or ''. */
+  *describe(user: string, channel: string): Scan<{ connections: Standing[]; events: UserIncident[] }> {
+    const { id: node, sessions, slices } = this.#core;
+    const connections: Standing[] = [];
+    let channelsLeft = CHANNELS_MAX;
+    for (const session of sessions.ofUser(user).filter(isClient).slice(0, CONNECTIONS_MAX)) {
+      const readers = session.readers();
+      const reader = readers.find((each) => each.channel === channel);
+      connections.push({
+        node,
+        transport: session.sink instanceof ClientConnection ? session.sink.transport : 'poll',
+        ageMs: Math.round(slices.now - Math.min(slices.now, ...readers.map(({ attachedAt }) => attachedAt))),
+        channels: readers.slice(0, Math.max(0, channelsLeft)).map((each) => each.channel),
+        backlog: backlogOf(session),
+        isSubscribed: reader !== undefined,
+        isCatchingUp: reader?.state === 'catching',
+        refusal: this.#refusalOf(session, channel),
+      });
+      channelsLeft -= readers.length;
+      yield COST.update + readers.length * COST.glance;
+    }
+    const poll = this.#log.pollOf(user);
+    if (poll !== undefined && !connections.some(({ transport }) => transport === 'poll')) {
+      const { channels } = poll;
+      const refusal = this.#refusalOf(poll, channel);
+      const standing = { isSubscribed: refusal === null && channels.includes(channel), isCatchingUp: false, refusal };
+      connections.push({ node, transport: 'poll', ageMs: Date.now() - poll.time, channels, backlog: 0, ...standing });
+    }
+    return { connections, events: this.#withNode(this.#log.eventsOf(user)) };
+  }
+
+  /** Where the app decides, a channel that it has not been asked about is not refused yet. */
+  #refusalOf(client: ClientAccess, channel: string): string | null {
+    const { decisions } = client.grants;
+    if (channel === '' || (decisions !== undefined && decisions.allowedAt('subscribe', channel) === undefined))
+      return null;
+    return this.#core.permissions.maySubscribe(client, channel) ? null : whyRefused(client, 'subscribe', channel);
+  }
+
+  *#count(isWanted: (user: string) => boolean): Scan<Map<string, UserFigures>> {
+    const users = new Map<string, UserFigures>();
+    const polling = new Set<string>();
+    const add = (user: string, bytes: number): void => {
+      const { connections = 0, backlog = 0 } = users.get(user) ?? {};
+      users.set(user, { user, connections: connections + 1, backlog: backlog + bytes });
+    };
+    for (const session of this.#core.sessions.all()) {
+      if (isClient(session) && isWanted(session.user)) {
+        add(session.user, backlogOf(session));
+        if (!(session.sink instanceof ClientConnection)) polling.add(session.user);
+      }
+      yield COST.check;
+    }
+    for (const { user } of this.#log.polls()) {
+      if (isWanted(user) && !polling.has(user) && this.#log.pollOf(user) !== undefined) add(user, 0);
+      yield COST.check;
+    }
+    return users;
+  }
+
+  #withNode(events: readonly LoggedEvent[]): UserIncident[] {
+    return events.map((event) => ({ ...event, node: this.#core.id }));
+  }
+}
+
+export function newest<Event extends LoggedEvent>(events: readonly Event[], count: number): Event[] {
+  return events.toSorted((a, b) => b.time - a.time).slice(0, count);
+}
+
+export function isProblem({ type, code }: LoggedEvent): boolean {
+  return type !== 'disconnect' || !USUAL_ENDS.includes(code);
+}
+
+function isClient({ isHidden, state }: Session): boolean {
+  return !isHidden && state !== 'closed';
+}
+
+function backlogOf({ sink }: Session): number {
+  return sink instanceof ClientConnection ? sink.waitingBytes : 0;
+}

@@ -1,0 +1,87 @@
+/** The figures of this node over the last minutes, and the changes of members that it saw, for the charts of the console. */
+
+import type { ClusterEvent } from '../../core/events.js';
+import type { Core } from '../../core/node.js';
+import type { TrendMark, TrendSample } from '../../wire/inspection.js';
+import type { Stats } from '../stats.js';
+
+const SAMPLE_MS = 2_000;
+const KEPT_MS = 300_000;
+const MARKS_MAX = 200;
+
+type Running = () => { readonly core: Core; now(): number };
+
+export class Trend {
+  readonly #stats: Stats;
+  readonly #running: Running;
+  #samples: readonly TrendSample[] = [];
+  #marks: readonly TrendMark[] = [];
+  #timer: NodeJS.Timeout | undefined;
+  #last = { at: performance.now(), stored: 0, delivered: 0 };
+  #delayMs: number | null = null;
+  /** The delay is measured at ever longer strides, so of n deliveries in a sample only √2n read the clock. */
+  #stride = 0;
+  #untilMeasured = 0;
+
+  constructor(stats: Stats, running: Running) {
+    this.#stats = stats;
+    this.#running = running;
+  }
+
+  get marks(): readonly TrendMark[] {
+    return this.#marks.filter(({ time }) => time > Date.now() - KEPT_MS);
+  }
+
+  samplesAfter(after: number): readonly TrendSample[] {
+    return this.#samples.filter(({ time }) => time > after);
+  }
+
+  /** All nodes take their samples at the same times, so that these can be added up. */
+  start(): void {
+    this.stop();
+    this.#timer = setTimeout(() => this.#sample(), SAMPLE_MS - (Date.now() % SAMPLE_MS)).unref();
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
+  /** The hot path. `storedAt`: the time of the message. */
+  onDelivery(storedAt: number): void {
+    if (--this.#untilMeasured > 0) return;
+    this.#untilMeasured = ++this.#stride;
+    const { core, now } = this.#running();
+    this.#delayMs = Math.max(this.#delayMs ?? 0, Math.round(core.clock.at(now()) - storedAt));
+  }
+
+  onEvent(event: ClusterEvent): void {
+    if (event.type !== 'member') return;
+    const { id, from, to } = event;
+    const hasJoined = to === 'alive' && from !== undefined && from !== 'suspect';
+    const change = hasJoined ? 'joined' : to === 'draining' || to === 'failed' ? to : null;
+    if (change !== null) this.#marks = [...this.#marks.slice(1 - MARKS_MAX), { time: Date.now(), node: id, change }];
+  }
+
+  #sample(): void {
+    this.start();
+    const time = Math.round(Date.now() / SAMPLE_MS) * SAMPLE_MS;
+    // a timer may fire a little early, and is then set again for the same time
+    if (time === this.#samples.at(-1)?.time) return;
+    const { channels, sessions } = this.#running().core;
+    const before = this.#last;
+    const last = { at: performance.now(), stored: channels.committed, delivered: this.#stats.deliveries };
+    const rate = (name: 'stored' | 'delivered'): number =>
+      Math.round((Math.max(0, last[name] - before[name]) * 10_000) / Math.max(SAMPLE_MS / 2, last.at - before.at)) / 10;
+    const sample: TrendSample = {
+      time,
+      clients: sessions.admitted.size,
+      stored: rate('stored'),
+      delivered: rate('delivered'),
+      delayMs: this.#delayMs,
+      memory: process.memoryUsage.rss(),
+      history: channels.store.bytes,
+    };
+    this.#samples = [...this.#samples.slice(1 - KEPT_MS / SAMPLE_MS), sample];
+    [this.#last, this.#delayMs, this.#stride, this.#untilMeasured] = [last, null, 0, 0];
+  }
+}

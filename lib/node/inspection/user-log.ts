@@ -1,0 +1,169 @@
+/** What a node remembers of its users for a while, in bounded memory, so that an operator can ask after they have gone. */
+
+import type { Session } from '../../core/session/session.js';
+import type { ServerMessage } from '../../wire/client.js';
+import { CLOSE, type ErrorBody } from '../../wire/errors.js';
+import type { UserIncident } from '../../wire/inspection.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkUser } from '../../wire/names.js';
+
+export type LoggedEvent = Omit<UserIncident, 'node'>;
+
+/** For each type of event. A user has no more than `EVENTS_PER_USER`, so that one client cannot push out all others. */
+const EVENTS_MAX = 4_000;
+export const EVENTS_PER_USER = 10;
+const EVENTS_KEPT_MS = 3_600_000;
+const TEXT_LENGTH_MAX = 400;
+const POLLS_MAX = 20_000;
+/** A client whose poll was answered counts as connected for this long, because it is about to poll again. */
+const POLL_KEPT_MS = 2_000;
+
+/** By close code. `moved` is not logged, because the client goes on at another node. */
+const CLOSE_NAMES = new Map<number, string>([
+  [CLOSE.badFrame, 'bad-request'],
+  [CLOSE.unauthorized, 'unauthorized'],
+  [CLOSE.forbidden, 'forbidden'],
+  [CLOSE.slow, 'slow'],
+  [CLOSE.tooLarge, 'too-large'],
+  [CLOSE.tooMany, 'too-many'],
+  [CLOSE.internal, 'internal'],
+  [CLOSE.draining, 'draining'],
+  [CLOSE.timeout, 'timeout'],
+  [CLOSE.redirect, 'moved'],
+  [CLOSE.moved, 'moved'],
+]);
+
+/** A map that forgets the older half of its values when it is full. That is cheaper than finding the oldest at each change. */
+class RecentByUser<T> {
+  readonly #weightMax: number;
+  #newer = new Map<string, T>();
+  #older = new Map<string, T>();
+  #weight = 0;
+
+  constructor(weightMax: number) {
+    this.#weightMax = weightMax;
+  }
+
+  get(user: string): T | undefined {
+    return this.#newer.get(user) ?? this.#older.get(user);
+  }
+
+  set(user: string, value: T, weightOf: (value: T) => number): void {
+    const replaced = this.#newer.get(user);
+    this.#weight += weightOf(value) - (replaced === undefined ? 0 : weightOf(replaced));
+    this.#older.delete(user);
+    this.#newer.set(user, value);
+    if (this.#weight * 2 >= this.#weightMax) [this.#older, this.#newer, this.#weight] = [this.#newer, new Map(), 0];
+  }
+
+  *values(): Iterable<T> {
+    const [older, newer] = [this.#older, this.#newer];
+    yield* older.values();
+    yield* newer.values();
+  }
+}
+
+export interface AnsweredPoll extends Pick<Session, 'user' | 'grants' | 'firstConnectedAt'> {
+  readonly channels: readonly string[];
+  readonly time: number;
+}
+
+export class UserLog {
+  readonly #events = {
+    refusal: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+    gap: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+    disconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+  };
+  readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
+
+  onRefusal(
+    user: string,
+    action: UserIncident['action'] & string,
+    channel: string,
+    error: Omit<ErrorBody, 'retry'>,
+  ): void {
+    this.#add({ type: 'refusal', user, action, channel: cut(channel), code: error.code, message: cut(error.message) });
+  }
+
+  /** The refusal is logged for the user that the credentials name, although they do not prove it. */
+  onUnidentified({ user, token, bearer }: Record<'user' | 'token' | 'bearer', string>, error: ErrorBody): void {
+    this.onRefusal(claimedUser(token || bearer, user), 'connect', '', error);
+  }
+
+  onGap(user: string, channel: string, reason: string): void {
+    this.#add({ type: 'gap', user, channel, code: reason, message: 'the client has missed messages' });
+  }
+
+  /** `why`: a close code, or a word. */
+  onDisconnect(user: string, why: number | string, reason: string): void {
+    const code = typeof why === 'string' ? why : (CLOSE_NAMES.get(why) ?? 'closed');
+    if (code === 'moved' || (code === 'closed' && user === '')) return;
+    const message = cut(reason.startsWith(`${code}: `) ? reason.slice(code.length + 2) : reason);
+    this.#add({ type: 'disconnect', user, channel: '', code, message });
+  }
+
+  /** Call it with whatever a session sends to its client. */
+  onSent(user: string, message: ServerMessage): void {
+    if (message.type === 'gap') this.onGap(user, message.channel, message.reason);
+    // an error without a channel asks for a new token, or is followed by a close with the same reason
+    else if (message.type === 'error' && message.channel !== undefined)
+      this.onRefusal(user, 'subscribe', message.channel, message.error);
+    else if (message.type === 'published')
+      for (const result of message.results) if ('error' in result) this.onRefusal(user, 'publish', '', result.error);
+  }
+
+  onPollAnswered(poll: AnsweredPoll): void {
+    if (poll.user !== '') this.#polls.set(poll.user, poll, ({ channels }) => channels.length);
+  }
+
+  eventsOf(user: string): LoggedEvent[] {
+    return Object.values(this.#events).flatMap((byUser) => byUser.get(user)?.filter(isRecent) ?? []);
+  }
+
+  /** The events of all users, in one list for each user and type. */
+  *events(): Iterable<readonly LoggedEvent[]> {
+    for (const byUser of Object.values(this.#events))
+      for (const events of byUser.values()) yield events.filter(isRecent);
+  }
+
+  /** The poll of a user who is between two polls. */
+  pollOf(user: string): AnsweredPoll | undefined {
+    const poll = this.#polls.get(user);
+    return poll !== undefined && Date.now() - poll.time < POLL_KEPT_MS ? poll : undefined;
+  }
+
+  /** Includes polls that are too old for `pollOf`. */
+  polls(): Iterable<AnsweredPoll> {
+    return this.#polls.values();
+  }
+
+  #add(event: Omit<LoggedEvent, 'time' | 'count'>): void {
+    const byUser = this.#events[event.type];
+    const events = byUser.get(event.user) ?? [];
+    const same = events.find(({ channel, message, code }) => {
+      return channel === event.channel && code === event.code && message === event.message;
+    });
+    const newest = { time: Date.now(), count: (same?.count ?? 0) + 1, ...event };
+    const others = events.filter((other) => other !== same).slice(0, EVENTS_PER_USER - 1);
+    byUser.set(event.user, [newest, ...others], ({ length }) => length);
+  }
+}
+
+/** '' if neither is a valid name. */
+function claimedUser(token: string, user: string): string {
+  try {
+    const claims = token.length > LIMITS.tokenBytesMax ? undefined : token.split('.')[1];
+    return checkUser(claims === undefined ? user : JSON.parse(Buffer.from(claims, 'base64url').toString()).sub);
+  } catch {
+    return '';
+  }
+}
+
+function isRecent({ time }: LoggedEvent): boolean {
+  return Date.now() - time < EVENTS_KEPT_MS;
+}
+
+/** A client may send a name of a megabyte. The start is copied, because a slice would keep all of it in memory. */
+function cut(text: string): string {
+  return text.length <= TEXT_LENGTH_MAX ? text : Buffer.from(`${text.slice(0, TEXT_LENGTH_MAX)}…`).toString();
+}

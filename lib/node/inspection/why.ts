@@ -1,0 +1,116 @@
+/** Says in one sentence why a user does or does not get the messages of a channel. */
+import { KICKED } from '../../core/access/refusal-reason.js';
+import type { ChannelInfo, ClusterWide, Explanation, UserIncident } from '../../wire/inspection.js';
+import { LIMITS } from '../../wire/limits.js';
+import { formatAge, formatSize } from '../../wire/units.js';
+import { isProblem, type Standing } from './local-users.js';
+
+interface Facts extends ClusterWide {
+  readonly user: string;
+  readonly connections: readonly Standing[];
+  /** The newest first. */
+  readonly events: readonly UserIncident[];
+  readonly channel: ChannelInfo;
+  /** If this channel has had no message: one that has, and has nearly the same name. */
+  readonly similar: string | undefined;
+  readonly now: number;
+}
+
+type Verdict = readonly [reason: Explanation['reason'], predicate: string];
+
+/** A refusal, a gap or a disconnect explains what follows it for this long. */
+const RECENT_MS = 60_000;
+const CHANNELS_NAMED = 5;
+
+const quoted = (name: string): string => JSON.stringify(name);
+
+export function explain(facts: Facts): Pick<Explanation, 'reason' | 'message'> {
+  const { user, connections, missing } = facts;
+  const subscribed = connections.filter(({ isSubscribed }) => isSubscribed);
+  const [reason, predicate] =
+    connections.length === 0
+      ? whyAbsent(facts)
+      : subscribed.length === 0
+        ? whyNotSubscribed(facts)
+        : (whyBehind(facts, subscribed) ?? whatWasPublished(facts));
+  const doubt = missing.length === 0 ? '' : ` (without an answer from ${missing.map(({ node }) => node).join(', ')})`;
+  return { reason, message: `${quoted(user)} ${predicate}${doubt}.` };
+}
+
+function whyAbsent(facts: Facts): Verdict {
+  const { events, channel } = facts;
+  const isEnd = ({ type, action }: UserIncident): boolean => type === 'disconnect' || action === 'connect';
+  const end = events.find(isEnd);
+  // a client that was refused its channel often closes the connection itself
+  const since = end === undefined ? 0 : end.time - (isProblem(end) ? 0 : RECENT_MS);
+  const last = events.find((event) => isRefusalOf(channel, event) && event.time >= since) ?? end;
+  if (last === undefined)
+    return ['not-connected', 'is not connected, and no node remembers an attempt under this name'];
+  const when = ago(facts, last.time);
+  if (!isEnd(last)) return refused(facts, last.message, ` ${when}, and is not connected now`);
+  if (last.code === 'slow') return ['behind', `was disconnected ${when} for reading too slowly, and has not come back`];
+  const what = last.type === 'refusal' ? 'a connection was refused' : 'the last connection ended';
+  return ['not-connected', `is not connected: ${what} ${when} (${last.code}: ${last.message})`];
+}
+
+function whyNotSubscribed(facts: Facts): Verdict {
+  const { user, connections, events, channel, now } = facts;
+  const rule = connections.find(({ refusal }) => refusal !== null)?.refusal;
+  if (rule) return refused(facts, rule, '');
+  const connectedAt = now - Math.max(...connections.map(({ ageMs }) => ageMs));
+  // the clocks of nodes differ, and a stream may be refused just before another one opens
+  const logged = events.find((event) => isRefusalOf(channel, event) && event.time > connectedAt - RECENT_MS);
+  if (logged !== undefined) return refused(facts, logged.message, ` ${ago(facts, logged.time)}`);
+  const others = [...new Set(connections.flatMap(({ channels }) => channels))].filter((name) => name !== `@${user}`);
+  const more = others.length > CHANNELS_NAMED ? ` and ${others.length - CHANNELS_NAMED} more` : '';
+  const named = others.slice(0, CHANNELS_NAMED).map(quoted).join(', ') + more;
+  const instead = others.length === 0 ? ' or any other shared channel' : `, only to ${named}`;
+  return ['not-subscribed', `is connected, but has not subscribed to ${quoted(channel.channel)}${instead}`];
+}
+
+function refused({ channel }: Facts, message: string, when: string): Verdict {
+  const name = quoted(channel.channel);
+  if (message.endsWith(KICKED)) return ['kicked', `was kicked from ${name}${when}`];
+  return ['refused', `was refused ${name}${when}: ${message.replace(`this client may not read ${name}: `, '')}`];
+}
+
+function whyBehind(facts: Facts, subscribed: readonly Standing[]): Verdict | null {
+  const { events, channel, now } = facts;
+  const behind = (why: string): Verdict => ['behind', `is subscribed to ${quoted(channel.channel)}, but ${why}`];
+  const backlog = Math.max(...subscribed.map((connection) => connection.backlog));
+  if (backlog > LIMITS.ephemeralQueueBytesMax)
+    return behind(`reads too slowly: ${formatSize(backlog)} wait to be sent`);
+  const recent = events.filter(({ time }) => now - time < RECENT_MS);
+  const slow = recent.find(({ type, code }) => type === 'disconnect' && code === 'slow');
+  if (slow !== undefined) return behind(`was disconnected ${ago(facts, slow.time)} for reading too slowly`);
+  const gap = recent.find((event) => event.type === 'gap' && event.channel === channel.channel);
+  if (gap !== undefined) return behind(`missed messages ${ago(facts, gap.time)} (a gap with the reason ${gap.code})`);
+  return subscribed.some(({ isCatchingUp }) => isCatchingUp) ? behind('is still reading older messages') : null;
+}
+
+function whatWasPublished(facts: Facts): Verdict {
+  const { channel, similar, connections } = facts;
+  const { lastPublished, rate, retention } = channel;
+  const subscribed = `is subscribed to ${quoted(channel.channel)}`;
+  if (retention === null) return ['receiving', `${subscribed}, but it is not known whether anything was published`];
+  if (lastPublished === null && rate === 0) {
+    const pattern = channel.channel.includes('*') ? '; a * in the name of a channel is not a pattern' : '';
+    const hint = similar === undefined ? pattern : `; ${quoted(similar)} has messages`;
+    return ['nothing-published', `${subscribed}, but nothing was published to it${hint}`];
+  }
+  if (rate > 0) return ['receiving', `${subscribed} and is sent its messages, ${rate} a second`];
+  const last = `the last message was published ${ago(facts, lastPublished!)}`;
+  const isOlder = connections.every(
+    ({ ageMs, transport }) => transport !== 'poll' && facts.now - ageMs > lastPublished!,
+  );
+  if (isOlder) return ['nothing-published', `${subscribed}, but ${last}, before the user connected`];
+  return ['receiving', `${subscribed} and is up to date; ${last}`];
+}
+
+function isRefusalOf({ channel }: ChannelInfo, event: UserIncident): boolean {
+  return event.action === 'subscribe' && event.channel === channel;
+}
+
+function ago({ now }: Facts, time: number): string {
+  return `${formatAge(now - time)} ago`;
+}
