@@ -24,6 +24,7 @@ export class ClusterClock {
   readonly #wallNow: () => number;
   /** The cluster's time minus this node's monotonic clock; null before the first use. */
   #offsetMs: number | null = null;
+  #beganAt = Number.POSITIVE_INFINITY;
   readonly #peers = new Map<NodeId, PeerClock>();
 
   constructor(wallNow: () => number) {
@@ -34,6 +35,15 @@ export class ClusterClock {
   at(now: number): number {
     this.#offsetMs ??= this.#wallNow() - now;
     return this.#offsetMs + now;
+  }
+
+  /** When the first node started of which this one has heard, directly or not; 0 if one has restored a history. */
+  get beganAt(): number {
+    return this.#beganAt;
+  }
+
+  lowerBeganAt(time: number): void {
+    this.#beganAt = Math.min(this.#beganAt, Math.floor(time));
   }
 
   /** This clock was compared with at least one peer's, so it no longer depends on this node alone. */
@@ -56,7 +66,9 @@ export class ClusterClock {
 
   messageFor(peer: NodeId, now: number): TimeMessage {
     const clock = this.#peers.get(peer);
-    const echo = clock === undefined ? null : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt) };
+    const beganAt = Math.min(this.#beganAt, Math.floor(this.at(now)));
+    const echo =
+      clock === undefined ? null : { sentAt: clock.sentAt, heldMs: Math.round(now - clock.receivedAt), beganAt };
     return { type: 'time', sentAt: Math.round(now), time: Math.round(this.at(now)), echo };
   }
 
@@ -68,6 +80,7 @@ export class ClusterClock {
     const isQuick = roundTripMs >= -1 && roundTripMs <= ROUND_TRIP_MAX_MS;
     const aheadMs = isQuick ? time + roundTripMs / 2 - this.at(now) : previous?.aheadMs;
     this.#peers.set(peer, { sentAt, receivedAt: now, aheadMs });
+    if (echo !== null) this.lowerBeganAt(echo.beganAt);
     if (isQuick) this.#adjustToMedian(now);
     return echo === null || previous === undefined;
   }

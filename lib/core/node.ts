@@ -22,6 +22,7 @@ import { Contradiction, InvariantBroken, JournalError } from './errors.js';
 import type { HistoryQueries } from './history/history-queries.js';
 import { countMachines, type DialFailure, isLive, type LinkDownReason } from './membership/types.js';
 import { Parts } from './parts.js';
+import type { Patterns } from './patterns/patterns.js';
 import { PeerInbox } from './peer-inbox.js';
 import type { EventQueue } from './presence/event-queue.js';
 import type { PresenceResult } from './presence/types.js';
@@ -132,13 +133,16 @@ export class Core {
   restore(records: Iterable<Uint8Array>, now: number): Restored {
     this.slices.setTime(now);
     this.#parts.clock.tick(now);
-    return this.channels.restore(records, now);
+    const restored = this.channels.restore(records, now);
+    if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
+    return restored;
   }
 
   start(now: number): void {
     this.slices.setTime(now);
     this.#startedAt = now;
     this.#parts.clock.tick(now);
+    this.#parts.clock.lowerBeganAt(this.#parts.clock.at(now));
     this.membership.start(now);
     this.#parts.lifecycle.start(now);
     this.#adoptTable(now);
@@ -171,6 +175,7 @@ export class Core {
     publishRouter.expireAll();
     for (const part of [queries, revocationSpread, surveys]) part.tick(Number.POSITIVE_INFINITY);
     presence.expireQueries();
+    this.#parts.patterns.stop();
     this.slices.stop();
   }
 
@@ -183,6 +188,7 @@ export class Core {
     // the rest waits for the next flush.
     for (let pass = 0; pass < 3 && this.channels.needsFlush(now); pass++) this.channels.flush(now);
     this.#parts.queries.onDelivered(now);
+    this.#parts.patterns.sources.flush(now);
     if (this.#ownershipChanged) this.#onOwnershipChange(now);
     this.#parts.peerReaders.flush();
     this.#flushRequested = false;
@@ -325,6 +331,19 @@ export class Core {
     this.#afterCall();
   }
 
+  /** Makes a call about many channels at once: `reads` and `questions` for a pattern, or `groupCalls`. Returns its result. */
+  many<T>(call: (patterns: Pick<Patterns, 'reads' | 'questions' | 'groupCalls'>) => T, now: number): T {
+    this.slices.setTime(now);
+    const result = call(this.#parts.patterns);
+    this.#afterCall();
+    return result;
+  }
+
+  /** The streams that this node serves for readers of patterns, on any node. */
+  get patternStreams(): number {
+    return this.#parts.patterns.sources.size;
+  }
+
   /** From now on emits all presence events of the channels that this node owns. The callbacks must not call the core. */
   observePresence(...args: Parameters<Parts['presence']['observe']>): void {
     this.slices.setTime(args[1]);
@@ -450,6 +469,7 @@ export class Core {
     this.#tableChanged = true;
     this.#parts.feeds.onTable();
     this.#parts.publishRouter.onTable(now);
+    this.#parts.patterns.onTable();
     this.#parts.sessionMoves.rescan();
     this.sessions.onTable(now);
   }

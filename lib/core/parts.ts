@@ -23,6 +23,7 @@ import { kindOfStart, Lifecycle } from './lifecycle.js';
 import { Membership } from './membership/membership.js';
 import { MemberMemory } from './membership/memory.js';
 import { leaseMsOf } from './membership/options.js';
+import { Patterns } from './patterns/patterns.js';
 import { PeerNetwork } from './peer-network.js';
 import { Placement } from './placement.js';
 import { ChannelPresence } from './presence/presence.js';
@@ -77,6 +78,7 @@ export class Parts implements ClusterParts {
   readonly sessions: Sessions;
   readonly sessionMoves: SessionMoves;
   readonly surveys: Surveys;
+  readonly patterns: Patterns;
   readonly lifecycle: Lifecycle;
   readonly reachability: Reachability;
   /** The parts that act when time passes, in the order in which they do. One without `nextWakeAt` needs no timer of its own. */
@@ -124,6 +126,7 @@ export class Parts implements ClusterParts {
     this.sessions = new Sessions(this);
     this.sessionMoves = new SessionMoves(this);
     this.surveys = new Surveys(this);
+    this.patterns = new Patterns(this);
     this.lifecycle = new Lifecycle(this, isFirstNode);
     this.reachability = new Reachability(this);
     // last, because it makes a copy of this object for its own parts
@@ -141,6 +144,7 @@ export class Parts implements ClusterParts {
       this.presence,
       this.revocationSpread,
       this.surveys,
+      this.patterns,
       this.sessions,
       this.balance,
       this.sessionMoves,
@@ -182,11 +186,15 @@ export class Parts implements ClusterParts {
       aheadMs: () => this.clock.aheadMs,
       isTimeKnown: () => startsAlone || this.clock.wasCompared,
       slotOf: (channel) => slotOf(channel, this.options.table.slots),
-      hasReaders: (channel) => this.feeds.hasReaders(channel),
+      hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.sources.isRead(channel),
       presenceOf: (...args) => this.presence.presenceOf(...args),
       isRefusing: (peer) => this.network.isRefusing(peer),
       onLeaseLost: () => this.publishRouter.expireAll(),
-      deliver: (channel, entries) => this.feeds.onEntries(channel, entries),
+      deliver: (channel, entries) => {
+        this.feeds.onEntries(channel, entries);
+        this.patterns.sources.onEntries(channel, entries);
+      },
+      onLate: (channel, address) => this.patterns.sources.onLate(channel, address),
       gapFound: (channel, gap) => this.feeds.onGap(channel, gap),
       positionMoved: (channel, position) => this.feeds.onPosition(channel, position),
       received: (channel) => this.feeds.onReceived(channel),

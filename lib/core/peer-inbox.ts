@@ -1,6 +1,7 @@
 /** Passes each message from a peer to the part of this node that handles it. */
 import type { NodeId } from '../wire/ids.js';
 import { decodeMembership } from '../wire/membership.js';
+import { decodePattern, PATTERNS_FROM } from '../wire/patterns.js';
 import { decodePresence, PRESENCE_FROM } from '../wire/presence.js';
 import { decodeReplication, REPLICATION_FROM, type ReplicationMessage } from '../wire/replication.js';
 import { decodeRevocations, REVOCATIONS_FROM } from '../wire/revocations.js';
@@ -20,6 +21,7 @@ export class PeerInbox {
     const number = message[0] as number;
     if (number < REPLICATION_FROM) return this.#parts.membership.onMessage(from, decodeMembership(message), now);
     if (number < ROUTING_FROM) return this.#onReplication(from, decodeReplication(message), hasSameTable, now);
+    if (number >= PATTERNS_FROM) return this.#parts.patterns.onMessage(from, decodePattern(message));
     if (number >= SURVEYS_FROM) return this.#parts.surveys.onMessage(from, decodeSurvey(message));
     if (number >= PRESENCE_FROM) return this.#parts.presence.onMessage(from, decodePresence(message));
     if (number >= REVOCATIONS_FROM) return this.#parts.revocationSpread.onMessage(from, decodeRevocations(message));
@@ -93,6 +95,7 @@ export class PeerInbox {
     this.#parts.publishRouter.onPeerGone(peer);
     this.#parts.remoteReads.onPeerReset(peer, now);
     this.#parts.handover.onPeerReset(peer);
+    this.#parts.patterns.onPeerReset(peer);
     this.#parts.balance.onReport(peer, undefined);
     this.#parts.presence.onPeerReset(peer, now);
   }

@@ -19,7 +19,7 @@ import { VERSION } from './version.js';
 
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
 const CLIENTS_SHARE = 0.8;
-/** Sources keep their positions as keys. They need no history, and the app's limits must not apply to them. */
+/** Sources and groups keep their positions as keys. They need no history, and the app's limits must not apply to them. */
 const SOURCE_CHANNELS = {
   pattern: `${SOURCE_PREFIX}*`,
   history: { messages: 1, bytes: LIMITS.entryDataBytesMax, ageMs: 60_000 },
@@ -29,7 +29,6 @@ const SOURCE_CHANNELS = {
 
 /** `sharesPort`: other processes may listen at `url` too. */
 export function coreOptions(options: NodeOptions, identity: Identity, url: string, sharesPort = false): CoreOptions {
-  const ofSources = options.sources.length > 0 ? [SOURCE_CHANNELS] : [];
   return {
     membership: {
       cluster: options.cluster,
@@ -52,8 +51,8 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       acks: options.acks,
       whenShort: options.whenShort,
       history: { messages: options.history, bytes: options.historyBytes, ageMs: options.historyAgeMs },
-      rules: [...ofSources, ...channelRules(options)],
-      keyLimits: [...ofSources, ...keyLimits(options)],
+      rules: [SOURCE_CHANNELS, ...channelRules(options)],
+      keyLimits: [SOURCE_CHANNELS, ...keyLimits(options)],
       historyBytesPerNode: options.historyMemory,
       fillBytesPerSecond: options.fillRate,
     },

@@ -190,6 +190,18 @@ export const LIMITS = {
   /** A page of a channel's state ends after this many keys or bytes. */
   statePageKeys: 1_000,
   statePageBytes: 512 * KiB,
+  /** Items in a page of a pattern, and messages that a worker gets at once. */
+  patternPageMax: 1_000,
+  /** Patterns that are read at once. One that is read on several nodes, or from positions far apart, counts several times. */
+  patternStreamsMax: 50_000,
+  groupsMax: 1_000,
+  groupNameBytesMax: 100,
+  /** Channels that a group may name instead of a pattern. */
+  groupChannelsMax: 100,
+  /** Workers of a group that have messages at once. */
+  groupLeasesMax: 500,
+  /** A message is set aside after it has been handed out this often without being acknowledged. */
+  groupTriesMax: 5,
   /** Slots and logs in one `offer`, `ask` or `inventory` (replication.ts). */
   digestItemsMax: 65_536,
 

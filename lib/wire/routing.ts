@@ -29,7 +29,7 @@ export type { EncodedMessage };
 /** Numbers from here on belong to this family. */
 export const ROUTING_FROM = 40;
 
-const REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
+export const GAP_REASONS: readonly GapReason[] = ['size', 'age', 'overflow', 'unknown', 'lost', 'reset'];
 
 const channel = textUpTo(LIMITS.channelBytesMax);
 /** The node that asks for a stream chooses a new `streamId` each time. */
@@ -58,11 +58,17 @@ const report: Field<LoadReport | null> = {
   write: (report) => (report === null ? [] : packReport(report)),
 };
 
-/** The last `sentAt` that the sender got from the receiver, and how long ago, to compute the round-trip time. */
-const echo: Field<{ sentAt: number; heldMs: number } | null> = {
+/**
+ * The last `sentAt` that the sender got from the receiver, and how long ago, to compute the round-trip time. `beganAt` is the time at
+ * which the cluster began with an empty history, as far as the sender knows; older releases send none, which counts as 0.
+ */
+const echo: Field<{ sentAt: number; heldMs: number; beganAt: number } | null> = {
   isRest: true,
-  read: (rest) => (list(rest).length === 0 ? null : { sentAt: uint(list(rest)[0]), heldMs: uint(list(rest)[1]) }),
-  write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs]),
+  read(rest) {
+    const [sentAt, heldMs, beganAt = 0] = list(rest);
+    return sentAt === undefined ? null : { sentAt: uint(sentAt), heldMs: uint(heldMs), beganAt: uint(beganAt) };
+  },
+  write: (echo) => (echo === null ? [] : [echo.sentAt, echo.heldMs, echo.beganAt]),
 };
 
 const MESSAGES = {
@@ -132,5 +138,5 @@ function buffer(value: unknown): Uint8Array {
 }
 
 function reason(value: unknown): GapReason {
-  return REASONS.find((known) => known === value) ?? fail(`${String(value)} is not known`);
+  return GAP_REASONS.find((known) => known === value) ?? fail(`${String(value)} is not known`);
 }

@@ -128,8 +128,8 @@ export class ScriptedCluster {
     wait: (time) => this.#wait(Number.parseInt(time!, 10)),
     /** history NODE: the messages that the node holds. */
     history: (node) => {
-      const entries = this.#nodes.get(node!)!.reads.latest(CHANNEL, 100)?.entries;
-      if (entries === undefined) return this.#say(`${node} cannot say`);
+      const { entries, notYet } = this.#nodes.get(node!)!.reads.latest(CHANNEL, 100);
+      if (notYet === 'unreadable') return this.#say(`${node} cannot say`);
       this.#say(`${node} has ${entries.map(({ data }) => wordOf(data)).join(' ') || 'nothing'}`);
     },
     /**

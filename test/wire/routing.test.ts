@@ -70,7 +70,7 @@ const GOLDEN: readonly [RoutingMessage, string][] = [
     },
     '983e07cd01f4cd04e200010304',
   ],
-  [{ type: 'time', sentAt: 7, time: 9, echo: { sentAt: 5, heldMs: 3 } }, '953f07090503'],
+  [{ type: 'time', sentAt: 7, time: 9, echo: { sentAt: 5, heldMs: 3, beganAt: 5 } }, '963f0709050305'],
 ];
 
 for (const [i, [message, bytes]] of GOLDEN.entries()) {

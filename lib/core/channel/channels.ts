@@ -37,6 +37,9 @@ const RETENTION_INTERVAL_MS = 1_000;
  */
 const APPENDS_PER_FLUSH = 64;
 
+/** A wrong clock may have put stamps into the future, but only a faulty peer asks for one beyond ten years. */
+const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
+
 const OUT_OF_TOUCH =
   'this node was stalled, or too few others answer it in time, so it refuses reads and publishes until they do; ' +
   'check its load and the network, and use --preset wan for long round trips';
@@ -132,7 +135,8 @@ export class Channels {
     this.#formerSlots.finish();
     const wasPlanned = table.iteration === this.copies.nextTable?.iteration;
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
-    if (gained.length > 0) this.#owner.onGained(now, this.#ports.aheadMs?.() ?? 0);
+    // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
+    if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
@@ -247,6 +251,25 @@ export class Channels {
     if (!this.lease.isHeld || this.#owner.isPaused) return false;
     const slot = this.#ports.slotOf(channel);
     return this.serves(slot) && this.store.channel(channel)?.isBehind !== true && !this.#takeover.awaitsEntries(slot);
+  }
+
+  /** Whether `isReadable` is true of every channel that this node owns. */
+  areAllReadable(now: number): boolean {
+    return this.lease.isValid(now) && !this.#owner.isPaused && this.#takeover.isDone && !this.#delivery.isBehind;
+  }
+
+  /** Closes a stamp (closed-stamps.ts) that is at least `stamp`, and at least the present, and returns it. */
+  closeStamps(stamp: number, now: number): number {
+    const { store, copies } = this;
+    const wanted = Math.min(stamp, store.stampAt(now + STAMPS_AHEAD_MS_MAX));
+    return store.closed.close(Math.max(wanted, store.stampAt(now)), copies.table!.iteration, () =>
+      copies.servedSlots(),
+    );
+  }
+
+  /** The lowest stamp of a publish that waits for its commit; infinity if none does. */
+  get oldestUncommittedStamp(): number {
+    return this.#delivery.oldestUncommittedStamp;
   }
 
   /** Whether this node holds the log up to `s`, in its journal too. If so, it may answer the publisher. */

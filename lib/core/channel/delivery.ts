@@ -67,6 +67,19 @@ export class Delivery {
     return this.#toRecheck.length > 0 || this.#behind.size > 0 || this.#gaps.size > 0;
   }
 
+  /** Some channel has entries from other nodes that are not delivered yet. */
+  get isBehind(): boolean {
+    if (this.#behind.size > 0) return true;
+    for (const channels of this.#heldUp.values()) for (const { isBehind } of channels) if (isBehind) return true;
+    return false;
+  }
+
+  get oldestUncommittedStamp(): number {
+    let stamp = Number.POSITIVE_INFINITY;
+    for (const pending of this.#uncommitted.values()) stamp = Math.min(stamp, pending.peek()!.stamp);
+    return stamp;
+  }
+
   /** Call it when a peer has confirmed more of the log, or when its holders have changed. */
   recheckCommit(log: SlotLog): void {
     if (log.needsRecheck || !log.slot.isServed) return;
@@ -118,6 +131,7 @@ export class Delivery {
     if (gap === undefined) return;
     this.#gaps.delete(channel);
     this.#ports.gapFound(channel.name, gap, now);
+    this.#store.onMissed(channel, channel.removedStamp || channel.lastStamp);
   }
 
   /** Commits what enough nodes hold by now, and delivers it. */

@@ -44,7 +44,10 @@ export function learnRemoved(store: ChannelStore, removed: Removed, now: number)
     store.skipUnseen(channel, part, s, now);
   }
   store.deletions.onRemovedClearing(channel, removed.clearedStamp, now);
-  if (hasMissed) store.removeUpTo(channel, removed.removedStamp, now);
+  if (hasMissed) {
+    store.removeUpTo(channel, removed.removedStamp, now);
+    store.onMissed(channel, removed.removedStamp);
+  }
   store.deduplicator.learnRemoved(channel, removed.producers, now);
 }
 

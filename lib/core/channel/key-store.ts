@@ -118,6 +118,10 @@ export class KeyStore {
     return this.#channels.get(channel);
   }
 
+  inSlot(slot: Slot): Iterable<Keys> {
+    return this.#slots.get(slot)?.channels ?? [];
+  }
+
   keepsIn(slot: Slot): boolean {
     return (this.#slots.get(slot)?.kept.size ?? 0) > 0;
   }

@@ -62,8 +62,6 @@ export class Owner {
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
-  /** No earlier owner has appended an entry after this time, even if its clock is ahead. */
-  #takenOverAt = Number.NEGATIVE_INFINITY;
   /** The bound keys that were set since the last `takeBound`. */
   #bound: Entry[] = [];
 
@@ -112,11 +110,6 @@ export class Owner {
 
   get isPaused(): boolean {
     return this.#isPaused;
-  }
-
-  /** This node has got slots. `aheadMs`: how far the clock of another node is ahead, at most. */
-  onGained(now: number, aheadMs: number): void {
-    this.#takenOverAt = now + aheadMs;
   }
 
   takeBound(): readonly Entry[] {
@@ -206,10 +199,7 @@ export class Owner {
 
   #appendToLog(request: EntryRequest, channel: Channel, now: number): void {
     const slot = this.#store.slot(channel.slot.number);
-    const { key, kind, while: lasts } = request.entry;
-    // a value or a deletion must outrank any entry that the earlier owner could not commit, and that may still turn up
-    if (key !== undefined || kind === 'deletion') slot.raiseStamp(this.#store.stampAt(this.#takenOverAt));
-    if (lasts !== undefined) this.#bound.push(request.entry);
+    if (request.entry.while !== undefined) this.#bound.push(request.entry);
     const log = slot.own !== null && this.#mayAppend(slot, slot.own) ? slot.own : this.#beginLog(slot, now);
     this.#store.append(log, channel, request.entry, now, request.firstTriedAt);
     const address = log.recentAddress(log.end)!;

@@ -6,6 +6,7 @@ import type { UserPresence } from '../presence/types.js';
 import type { Random } from '../random.js';
 import type { Slices } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
+import type { Channel } from './channel.js';
 
 export interface ChannelsPorts {
   /** Messages to a peer arrive in order. If the link breaks, the last ones may be lost; then `Channels.onPeerDown` is called. */
@@ -41,6 +42,8 @@ export interface ChannelsPorts {
   positionMoved(channel: string, position: Position, now: number): void;
   /** Another node has sent an entry of the channel. */
   received?(channel: string, now: number): void;
+  /** An entry has arrived whose stamp is closed (closed-stamps.ts). Without an `address`, retention has removed it on the way. */
+  onLate?(channel: Channel, address: number | undefined): void;
   /** This node has taken the slot over. */
   onServed(slot: Slot): void;
   /** `Channels.isReadable` may have become true for channels of slots that this node already serves. */

@@ -146,7 +146,7 @@ export class Receiver {
   #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {
     if (this.#run !== null) malformed('a run within a run');
     if (peer !== null && !this.#copies.slotExists(number)) malformed('no such slot');
-    if (evicted !== undefined) this.#store.evictedNames.merge(number, evicted);
+    if (evicted !== undefined) this.#store.onEvictedElsewhere(number, evicted);
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
     if (log !== null && writer !== null) {

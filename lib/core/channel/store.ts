@@ -16,6 +16,7 @@ import { UserBytes } from '../memory/user-bytes.js';
 import { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
 import { isBeatenClaim } from './claims.js';
+import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
 import { Deletions } from './deletions.js';
 import { Entries } from './entries.js';
@@ -44,7 +45,7 @@ const EVICTED_NAMES_SHARE = 1 / 64;
 /** An evicted channel is remembered for as long as any channel keeps messages, and at least this long. */
 const EVICTED_KEPT_MS_MIN = 3_600_000;
 
-export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices'> {
+export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
   isServed(slot: Slot): boolean;
   /** Readers of the channel miss entries that will not come. */
   onGap(channel: Channel, now: number): void;
@@ -58,6 +59,7 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
+  readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
   readonly #ports: StorePorts;
@@ -72,6 +74,8 @@ export class ChannelStore {
   #count = 0;
   #removed = 0;
   #addedBytes = 0;
+  #evictedUpTo = 0;
+  #wasEvictedElsewhere = false;
   #oldestReceivedTime = Number.POSITIVE_INFINITY;
   #overLimit = new Set<Channel>();
 
@@ -79,6 +83,7 @@ export class ChannelStore {
     this.options = options;
     this.#ports = ports;
     this.#slotsByNumber = new Array(options.slots);
+    this.closed = new ClosedStamps(options.slots);
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
     this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
@@ -197,7 +202,7 @@ export class ChannelStore {
   }
 
   nextStamp(slot: SlotState, now: number): number {
-    return Math.max(this.stampAt(now), slot.lastStamp + 1);
+    return Math.max(this.stampAt(now), slot.lastStamp + 1, this.closed.floor + 1);
   }
 
   /** Appends a publish to a log of this process. `askedAt` is when its publisher first tried it, which matters for a deletion. */
@@ -226,15 +231,28 @@ export class ChannelStore {
     if (entry.stamp > channel.removedStamp && !slot.hasCensusThat((census) => census.isRemoved(entry))) {
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
+      if (this.#isLate(channel, address, entry.stamp)) this.#ports.onLate?.(channel, address);
       return channel;
     }
     log.skipTo(entry.s);
     this.skipUnseen(channel, part, entry.s, now);
+    this.onMissed(channel, entry.stamp);
     this.deletions.onDiscarded();
     this.deduplicator.onEntryLate(channel, entry, now);
     if (entry.isDeletion && idToDelete(entry) === null) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
+  }
+
+  /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
+  #isLate(channel: Channel, address: number, stamp: number): boolean {
+    const closed = this.closed.of(channel.slot.number);
+    return stamp <= closed || (closed > 0 && channel.slot.isServed && channel.otherEntriesOf(address).length > 0);
+  }
+
+  /** Entries up to this stamp were removed before they came here. */
+  onMissed(channel: Channel, stamp: number): void {
+    if (stamp <= this.closed.of(channel.slot.number)) this.#ports.onLate?.(channel, undefined);
   }
 
   /**
@@ -287,6 +305,7 @@ export class ChannelStore {
     const known = this.deduplicator.add(channel, entry, log, now);
     channel.insert(address, part, entry, this.entries, now);
     this.slot(entry.slot).raiseStamp(stamp);
+    this.closed.onStored(stamp);
     this.#count++;
     if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
@@ -421,12 +440,28 @@ export class ChannelStore {
   forgetChannel(channel: Channel): void {
     if (channel.length > 0) throw new InvariantBroken(`channel ${channel.name} is forgotten with messages in it`);
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
+    if (this.evictedNames.has(channel.slot.number, channel.name))
+      this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
     this.deduplicator.expireProducers(channel, Number.POSITIVE_INFINITY);
     this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
     this.#channelCount--;
     this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
     this.slot(channel.slot.number).removeChannel(channel);
     this.#overLimit.delete(channel);
+  }
+
+  /** Adds the names that another node, or an earlier process, has evicted from the slot. */
+  onEvictedElsewhere(slot: Slot, names: Uint8Array): void {
+    this.evictedNames.merge(slot, names);
+    this.#wasEvictedElsewhere = true;
+  }
+
+  /** Channels with entries up to this stamp may have been evicted. Other nodes evict the oldest first, so theirs preceded all that came here. */
+  get evictedUpTo(): number {
+    if (!this.#wasEvictedElsewhere) return this.#evictedUpTo;
+    let first = this.closed.floor;
+    for (const { firstStamp } of this.logs()) first = Math.min(first, firstStamp - 1);
+    return Math.max(this.#evictedUpTo, first);
   }
 
   /** Forgets an empty channel before its time, but not that it has existed. */
@@ -443,6 +478,7 @@ export class ChannelStore {
     }
     this.keys.forgetSlot(slot.number);
     slot.reset();
+    this.closed.forget(slot.number);
     this.deletions.onDiscarded();
   }
 

@@ -194,6 +194,15 @@ export class Takeover {
     return this.#awaited.get(slot)?.some((log) => log.peer.isUp && this.#store.lacks(log)) ?? false;
   }
 
+  /** This node serves all slots that it owns, and awaits no entries of any. */
+  get isDone(): boolean {
+    if (this.#gained.size + this.#rounds.size + this.#ready.size > 0) return false;
+    for (const { slots, empty, waitingFor } of this.#unanswered.values())
+      for (const peer of waitingFor) if (peer.isLive && (slots.size > 0 || (empty.size > 0 && peer.isUp))) return false;
+    for (const slot of this.#awaited.keys()) if (this.awaitsEntries(slot)) return false;
+    return true;
+  }
+
   /** Stops waiting for entries that have arrived, or have taken too long. */
   forgetAwaited(now: number): void {
     for (const [request, round] of this.#unanswered) {

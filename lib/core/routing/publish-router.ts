@@ -25,6 +25,7 @@ import type { ClusterClock } from '../clock.js';
 import type { EarlyInterests } from '../feed/early-interests.js';
 import type { Feeds } from '../feed/feeds.js';
 import { NumberedList } from '../memory/numbered-list.js';
+import type { PatternSources } from '../patterns/sources.js';
 import type { PeerNetwork } from '../peer-network.js';
 import type { Placement } from '../placement.js';
 import {
@@ -65,6 +66,7 @@ export interface RouterParts {
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf'>;
   readonly channels: Pick<Channels, 'owns' | 'append' | 'isStored'> & { readonly lease: Pick<Lease, 'isLost'> };
   readonly feeds: Pick<Feeds, 'onEphemeral'>;
+  readonly patterns: { readonly sources: Pick<PatternSources, 'onEntries'> };
   readonly earlyInterests: Pick<EarlyInterests, 'onPublish'>;
 }
 
@@ -260,8 +262,11 @@ export class PublishRouter {
   #routeEphemeral(entry: Entry, toNode: NodeId | null, hops: number, now: number): void {
     const slot = this.#parts.placement.slotOf(entry.channel);
     const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;
-    if (isDeliveredHere)
-      return this.#parts.feeds.onEphemeral(withTime(entry, Math.floor(this.#parts.clock.at(now))), toNode !== null);
+    if (isDeliveredHere) {
+      const message = withTime(entry, Math.floor(this.#parts.clock.at(now)));
+      if (toNode === null) this.#parts.patterns.sources.onEntries(entry.channel, [message]);
+      return this.#parts.feeds.onEphemeral(message, toNode !== null);
+    }
     const to = toNode ?? this.#parts.placement.ownerOf(slot);
     if (to === undefined || to === this.#parts.self || hops >= ROUTING_LIMITS.hopsMax) return;
     const nextHop = hops === 0 ? this.#parts.network.nextHopTo(to) : to;

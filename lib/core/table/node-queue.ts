@@ -1,4 +1,4 @@
-/** The priority queue for Dijkstra's algorithm in the assignment solver. */
+/** A priority queue of numbers, as Dijkstra's algorithm in the assignment solver needs it. */
 
 const NONE = -1;
 
@@ -6,6 +6,11 @@ const NONE = -1;
 export class NodeQueue {
   readonly #nodes: number[] = [];
   readonly #distances: number[] = [];
+
+  /** The distance of the nearest node; undefined if the queue is empty. */
+  get nearest(): number | undefined {
+    return this.#distances[0];
+  }
 
   clear(): void {
     this.#nodes.length = 0;

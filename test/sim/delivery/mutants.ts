@@ -100,8 +100,8 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     name: 'an owner may order a new message before those that it already has',
     edit: {
       file: 'core/channel/store',
-      find: 'slot.lastStamp + 1)',
-      replace: '1)',
+      find: 'slot.lastStamp + 1,',
+      replace: '',
     },
     profiles: ['wrong-date'],
     seedsMax: 5,

@@ -1,0 +1,244 @@
+/**
+ * A group at the node that owns it. It reads its channels like any reader of a pattern, and hands the messages out to the workers
+ * that wait. A worker gets its answer only after the ledger is stored, so the next owner knows each lease and acknowledgement.
+ */
+import { entryJson } from '../../wire/codec-client.js';
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import type { ErrorBody } from '../../wire/errors.js';
+import type { NodeId } from '../../wire/ids.js';
+import { isData } from '../../wire/json.js';
+import { LIMITS } from '../../wire/limits.js';
+import { formatPlace, parsePlace } from '../../wire/pattern-position.js';
+import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { ClusterClock } from '../clock.js';
+import type { PatternPage, PatternReads } from '../patterns/reads.js';
+import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
+import type { PublishRouter } from '../routing/publish-router.js';
+import { COST, type Work } from '../slices.js';
+import { GroupLedger, type SavedLedger, type Task } from './ledger.js';
+import { setAsideChannelOf } from './names.js';
+import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
+
+/** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
+const IDLE_SAVE_MS = 60_000;
+
+export interface GroupParts extends StorageParts {
+  readonly clock: ClusterClock;
+  readonly publishRouter: PublishRouter;
+}
+
+export interface GroupPorts {
+  readonly parts: GroupParts;
+  readonly requests: PatternRequests;
+  readonly reads: PatternReads;
+}
+
+export type WorkerRequest = PatternMessageOf<'group-next' | 'group-ack' | 'group-status'>;
+
+interface Call {
+  readonly from: NodeId;
+  readonly request: WorkerRequest;
+  readonly at: number;
+  /** The number of reads that had begun before it came. */
+  readonly readsBefore: number;
+}
+
+export class Group {
+  readonly #ports: GroupPorts;
+  readonly #name: string;
+  readonly #storage: GroupStorage;
+  readonly #settings: GroupSettings;
+  readonly #ledger: GroupLedger;
+  /** Calls that wait for messages, or until the ledger is loaded. */
+  #waiting: Call[] = [];
+  /** Calls whose answers wait for the next write, and for the write that is under way. */
+  #unsaved: Call[] = [];
+  #saving: Call[] | null = null;
+  #needsSave = false;
+  #savedStamp: number;
+  #version: string;
+  /** The read that is under way. */
+  #reading: { readonly waits: boolean; readonly cancel: () => void } | null = null;
+  #readsBegun = 0;
+  /** The number of the last read that has succeeded. */
+  #readsDone = 0;
+  readonly #beingSetAside = new Set<Task>();
+  #usedAt: number;
+  #isScheduled = false;
+  #hasEnded = false;
+
+  constructor(ports: GroupPorts, name: string, storage: GroupStorage, settings: GroupSettings, saved: SavedLedger) {
+    this.#ports = ports;
+    this.#name = name;
+    this.#storage = storage;
+    this.#settings = settings;
+    this.#ledger = new GroupLedger(saved);
+    this.#savedStamp = saved.upTo.stamp;
+    this.#version = storage.version;
+    this.#usedAt = this.#now;
+  }
+
+  get #now(): number {
+    return this.#ports.parts.slices.now;
+  }
+
+  /** False once another node may have run the group, or a write has failed. It must then be read from its storage again. */
+  get isCurrent(): boolean {
+    return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#version;
+  }
+
+  isIdleFor(ms: number): boolean {
+    return this.#waiting.length === 0 && this.#saving === null && this.#now - this.#usedAt >= ms;
+  }
+
+  onRequest(from: NodeId, request: WorkerRequest): void {
+    const call = { from, request, at: this.#now, readsBefore: this.#readsBegun };
+    if (request.type === 'group-status') return this.#answer(call);
+    this.#usedAt = this.#now;
+    this.#waiting.push(call);
+    this.schedule();
+  }
+
+  /** The peer has given up its requests. */
+  onPeerReset(peer: NodeId): void {
+    const isOfOthers = ({ from }: Call): boolean => from !== peer;
+    this.#waiting = this.#waiting.filter(isOfOthers);
+    this.#unsaved = this.#unsaved.filter(isOfOthers);
+    this.#saving &&= this.#saving.filter(isOfOthers);
+  }
+
+  /** Refuses all calls. By default their nodes ask again. */
+  end(error: ErrorBody = ASK_AGAIN): void {
+    this.#hasEnded = true;
+    this.#reading?.cancel();
+    for (const calls of [this.#waiting, this.#unsaved, this.#saving ?? []])
+      for (const { from, request } of calls.splice(0)) this.#ports.requests.refuse(from, request.req, error);
+  }
+
+  /** Does what is due at the end of this turn. */
+  schedule(): void {
+    if (!this.#isScheduled) this.#ports.parts.slices.add(this.#advance());
+    this.#isScheduled = true;
+  }
+
+  *#advance(): Work {
+    this.#isScheduled = false;
+    if (!this.isCurrent) return this.end();
+    if (this.#ledger.isLoaded) {
+      this.#serveCalls();
+      for (const task of this.#ledger.exhausted) this.#setAside(task);
+      this.#save();
+    }
+    this.#read();
+    yield COST.send * (1 + this.#waiting.length);
+  }
+
+  #serveCalls(): void {
+    const ledger = this.#ledger;
+    const time = Math.floor(this.#ports.parts.clock.at(this.#now));
+    const calls = this.#waiting;
+    this.#waiting = [];
+    for (const call of calls) {
+      const { request } = call;
+      if (request.type !== 'group-ack') continue;
+      ledger.acknowledge(request.receipt, request.done, request.failed, time);
+      this.#unsaved.push(call);
+    }
+    const workers = calls.filter(({ request }) => request.type === 'group-next');
+    // as long as no other worker wants its messages, a worker may acknowledge them late
+    if (workers.length > 0) ledger.expireLeases(time);
+    let hasFreeWork = true;
+    for (const [i, call] of workers.entries()) {
+      const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
+      const until = time + this.#settings.leaseMs;
+      const isRepeated = ledger.itemsOf(receipt) !== undefined;
+      if (!isRepeated) hasFreeWork &&= ledger.lease(receipt, limit, workers.length - i, until, time);
+      const isOver = this.#now >= call.at + waitMs && (this.#hasLooked(call) || !ledger.hasRoom);
+      if (isRepeated || hasFreeWork) this.#unsaved.push(call);
+      else if (isOver) this.#answer(call);
+      else this.#waiting.push(call);
+    }
+  }
+
+  /** The ledger has all that was published before the call. */
+  #hasLooked({ readsBefore }: Call): boolean {
+    return this.#readsDone > readsBefore;
+  }
+
+  #answer({ from, request }: Call): void {
+    const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
+    const answer = { req: request.req, ...this.#settings, ...this.#ledger.status, items };
+    this.#ports.requests.send(from, { type: 'group-answer', ...answer });
+  }
+
+  /** One write is under way at a time, and serves all calls that have come before it. */
+  #save(): void {
+    if (this.#saving !== null || (this.#unsaved.length === 0 && !this.#needsSave)) return;
+    const ledger = this.#ledger.toSaved();
+    this.#saving = this.#unsaved.splice(0);
+    this.#needsSave = false;
+    this.#savedStamp = ledger.upTo.stamp;
+    this.#storage.write({ ledger }, (isStored) => {
+      if (!isStored) return this.end();
+      for (const call of this.#saving!) this.#answer(call);
+      this.#saving = null;
+      this.schedule();
+    });
+    this.#version = this.#storage.version;
+  }
+
+  #read(): void {
+    const isWanted = this.#waiting.length > 0 || this.#saving !== null;
+    if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
+    const mustNotWait = !this.#ledger.isLoaded || this.#waiting.some((call) => !this.#hasLooked(call));
+    if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
+    else if (this.#reading !== null) return;
+    const number = ++this.#readsBegun;
+    const after = formatPlace(this.#ledger.readUpTo);
+    const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
+    const query = { choice: this.#settings.choice, after, limit: LIMITS.patternPageMax, waitMs };
+    const cancel = this.#ports.reads.read(query, (result) => {
+      this.#reading = null;
+      if (!result.ok) return this.end(result.error);
+      this.#readsDone = number;
+      this.#onPage(result.value);
+    });
+    this.#reading = { waits: !mustNotWait, cancel };
+  }
+
+  #onPage({ items, position }: PatternPage): void {
+    const end = parsePlace(position);
+    this.#ledger.add(items, end, (item) => this.#isWork(item));
+    const hasMoved = items.length > 0 || end.stamp - this.#savedStamp > IDLE_SAVE_MS * STAMPS_PER_MS;
+    if (hasMoved && this.#ledger.isEmpty) this.#needsSave = true;
+    this.schedule();
+  }
+
+  /** Workers get gaps, and the stored messages that users and apps have published. */
+  #isWork({ channel, entry }: PatternItem): boolean {
+    if (channel === setAsideChannelOf(this.#name)) return false;
+    if (entry === undefined) return true;
+    const { kind, data, repeats } = entry;
+    return repeats === undefined && (kind === undefined || (kind === 'end' && data !== 'null'));
+  }
+
+  #setAside(task: Task): void {
+    if (this.#beingSetAside.has(task)) return;
+    this.#beingSetAside.add(task);
+    const { channel, entry, gap } = task.item;
+    const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
+    const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
+    const data = fits ? whole : entryJson({ ...entry!, data: 'null' });
+    const message = { channel: setAsideChannelOf(this.#name), user: '', publisher: '', seq: 0, data };
+    const done = ({ ok }: { readonly ok: boolean }): void => {
+      this.#beingSetAside.delete(task);
+      if (!ok) return;
+      this.#ledger.onSetAside(task);
+      this.#needsSave = true;
+      this.schedule();
+    };
+    const request = { ...message, explicitId: formatPlace(task.item), firstTriedAt: this.#now, done };
+    this.#ports.parts.publishRouter.publish(request, this.#now);
+  }
+}

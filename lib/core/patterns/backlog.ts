@@ -1,0 +1,106 @@
+/**
+ * Reads what the selected channels of this node have stored between two stamps, in the order of stamps. It finds the channels once,
+ * and keeps them in a heap by their next entry, so each further item costs the logarithm of their number.
+ */
+import { comparePlaces } from '../../wire/pattern-position.js';
+import type { PatternItem } from '../../wire/patterns.js';
+import type { Channel } from '../channel/channel.js';
+import type { ChannelStore } from '../channel/store.js';
+import { COST } from '../slices.js';
+import { NodeQueue } from '../table/node-queue.js';
+import { bytesOfItem, OTHER_RANKS, storedItem } from './items.js';
+import type { Selection } from './selection.js';
+
+const PAGE_BYTES = 1024 * 1024;
+
+/** Calls `visit` for each selected channel that this node serves, and that has or had an entry after this stamp. */
+export function* visitChannels(
+  store: ChannelStore,
+  selection: Selection,
+  after: number,
+  visit: (channel: Channel) => void,
+): Generator<number, void> {
+  for (const slot of store.slots) {
+    yield COST.glance;
+    if (slot.lastStamp <= after || !slot.isServed) continue;
+    for (const channel of [...slot.channels]) {
+      const isNewer = Math.max(channel.lastStamp, channel.removedStamp) > after;
+      if (isNewer && selection.includes(channel.name)) visit(channel);
+      yield COST.check;
+    }
+  }
+}
+
+export class PatternBacklog {
+  /** The backlog ends with this stamp. */
+  readonly upTo: number;
+  readonly #store: ChannelStore;
+  /** The channels, each with the stamp up to which it has been read. */
+  readonly #cursors: { readonly channel: Channel; readUpTo: number }[] = [];
+  /** Indexes of `#cursors`, by the stamp of the next item when it was last looked up. Retention may only have raised that. */
+  readonly #queue = new NodeQueue();
+
+  constructor(store: ChannelStore, upTo: number) {
+    this.#store = store;
+    this.upTo = upTo;
+  }
+
+  /** Call it once, before `read`. */
+  find(selection: Selection, after: number): Generator<number, void> {
+    return visitChannels(this.#store, selection, after, (channel) =>
+      this.#enqueue(this.#cursors.push({ channel, readUpTo: after }) - 1),
+    );
+  }
+
+  /** The next items, about `limit` of them, and the stamp up to which they are complete. */
+  *read(limit: number): Generator<number, { readonly items: PatternItem[]; readonly upTo: number }> {
+    const items: PatternItem[] = [];
+    let bytes = 0;
+    let upTo = 0;
+    while (this.#queue.nearest !== undefined) {
+      const queuedAt = this.#queue.nearest;
+      const isFull = items.length >= limit || bytes >= PAGE_BYTES;
+      if (isFull && queuedAt > upTo) return { items: items.sort(comparePlaces), upTo };
+      const index = this.#queue.pop();
+      if (this.#nextStamp(index) === queuedAt) {
+        upTo = queuedAt;
+        for (const item of this.#take(index, queuedAt)) {
+          items.push(item);
+          bytes += bytesOfItem(item);
+        }
+      }
+      this.#enqueue(index);
+      yield COST.update;
+    }
+    return { items: items.sort(comparePlaces), upTo: this.upTo };
+  }
+
+  #enqueue(index: number): void {
+    const stamp = this.#nextStamp(index);
+    if (stamp <= this.upTo) this.#queue.push(index, stamp);
+  }
+
+  /** The stamp of the channel's next item; infinity if there is none. A gap has the stamp of the last entry that it stands for. */
+  #nextStamp(index: number): number {
+    const { channel, readUpTo } = this.#cursors[index]!;
+    if (readUpTo >= this.upTo) return Number.POSITIVE_INFINITY;
+    if (channel.removedStamp > readUpTo) return Math.min(channel.removedStamp, this.upTo);
+    const { entries } = this.#store;
+    const address = channel.at(entries.indexOfStamp(channel, readUpTo + 1));
+    return address === undefined ? Number.POSITIVE_INFINITY : entries.stampOf(address);
+  }
+
+  #take(index: number, stamp: number): PatternItem[] {
+    const cursor = this.#cursors[index]!;
+    const { channel, readUpTo } = cursor;
+    const rank = channel.slot.number;
+    cursor.readUpTo = stamp;
+    if (channel.removedStamp > readUpTo)
+      return [{ stamp, rank: rank + OTHER_RANKS, channel: channel.name, gap: channel.removalReason }];
+    const store = this.#store;
+    const addresses = [...store.entries.between(channel, stamp, stamp)];
+    return addresses.flatMap((address) =>
+      store.entries.at(address).isDuplicate ? [] : (storedItem(store, channel, address, { stamp, rank }) ?? []),
+    );
+  }
+}

@@ -1,0 +1,33 @@
+/** Makes and measures the items that readers of many channels get. */
+import type { Entry } from '../../wire/entry.js';
+import { lengthOf, viewOf } from '../../wire/entry-head.js';
+import type { PatternPlace } from '../../wire/pattern-position.js';
+import type { PatternItem } from '../../wire/patterns.js';
+import type { Channel } from '../channel/channel.js';
+import type { ChannelStore } from '../channel/store.js';
+
+/** Heap bytes of an item besides the bytes and the data of its entry. */
+const ITEM_BYTES = 400;
+/** Added to the slot for the rank of an item that is not an entry at its own stamp, so that no two items have one place. */
+export const OTHER_RANKS = 0x1_0000;
+
+/** The item has its own copy of the entry's bytes, because compaction and deletions change those in the history. */
+export function itemOf({ stamp, rank }: PatternPlace, entry: Entry): PatternItem {
+  return { stamp, rank, channel: entry.channel, entry: { ...entry, buffer: Buffer.from(viewOf(entry)), start: 0 } };
+}
+
+/** The entry at this address as an item; null if it was deleted and removes no key. */
+export function storedItem(
+  store: ChannelStore,
+  channel: Channel,
+  address: number,
+  place: PatternPlace,
+): PatternItem | null {
+  const entry = store.entryAt(channel, address);
+  if (entry.isErased && entry.tagged?.key === undefined) return null;
+  return itemOf(place, entry.toEntry(entry.log, channel.name, ''));
+}
+
+export function bytesOfItem({ entry }: PatternItem): number {
+  return ITEM_BYTES + (entry === undefined ? 0 : 2 * lengthOf(entry));
+}

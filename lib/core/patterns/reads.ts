@@ -1,0 +1,322 @@
+/**
+ * Answers the readers of patterns on this node. A reader has nothing but its position, and asks for the page that follows it.
+ * Readers of one pattern whose positions are close together share a stream, so the owners do their work once.
+ */
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { plainError } from '../../wire/error-meanings.js';
+import { type ErrorBody, HalodError } from '../../wire/errors.js';
+import { comparePlaces, formatPlace, type PatternPlace, parsePlace, placeAfter } from '../../wire/pattern-position.js';
+import type { ChannelChoice, PatternItem } from '../../wire/patterns.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { ResultCallback } from '../api.js';
+import type { ClusterClock } from '../clock.js';
+import { COST } from '../slices.js';
+import { NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
+import { Selection } from './selection.js';
+import { PatternStream, type StreamHost } from './stream.js';
+
+/** Further readers of a pattern wait until one of these streams reaches their position, or is no longer used. */
+const STREAMS_PER_PATTERN = 4;
+/** A stream without readers is closed after `always`, or after `ifNeeded` if another one should take its place. */
+const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
+/** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
+const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
+const CHECK_MS = 100;
+/** A position further in the future than this cannot come from this cluster. */
+const CLOCKS_DIFFER_MS = 60_000;
+const START = placeAfter(1);
+
+export interface PatternQuery {
+  readonly choice: ChannelChoice;
+  /** `now`, `start` or a position. With `now` the answer comes at once, and has only a position. */
+  readonly after: string;
+  readonly limit: number;
+  /** How long to wait while there is no item. */
+  readonly waitMs: number;
+}
+
+export interface PatternPage {
+  /** Readers share them, so an encoding of an item can be cached. `formatPlace(item)` is the position after one. */
+  readonly items: readonly PatternItem[];
+  readonly position: string;
+}
+
+export interface ReadParts extends RequestParts {
+  readonly clock: ClusterClock;
+}
+
+interface Read {
+  /** Null for `now`, until a round has found out when that is. */
+  after: PatternPlace | null;
+  readonly isNow: boolean;
+  readonly isStart: boolean;
+  readonly limit: number;
+  readonly waitsUntil: number;
+  readonly failsAt: number;
+  /** The round that must succeed before it is answered, so that it gets nothing which was deleted before it asked. */
+  round: number;
+  readonly answer: ResultCallback<PatternPage>;
+}
+
+/** A stream and the reads that wait for it. */
+interface Served {
+  readonly stream: PatternStream;
+  readonly readers: Readers;
+  readonly reads: Set<Read>;
+  usedAt: number;
+  /** A round has failed, and the next begins a moment later. */
+  isPaused: boolean;
+}
+
+/** All that reads one selection. */
+interface Readers {
+  readonly selection: Selection;
+  readonly served: Set<Served>;
+  /** Reads that no stream reaches yet. */
+  readonly parked: Set<Read>;
+}
+
+export class PatternReads {
+  readonly #parts: ReadParts;
+  readonly #requests: PatternRequests;
+  readonly #host: StreamHost;
+  /** By the key of their selection. */
+  readonly #readers = new Map<string, Readers>();
+  readonly #served = new Map<PatternStream, Served>();
+  /** By the number under which the stream is open, or was last. */
+  readonly #byId = new Map<number, PatternStream>();
+  /** Those with new reads or a new round. */
+  readonly #due = new Set<Readers>();
+  readonly #serveDue: (budget?: number) => void;
+  #lastStreamId = 0;
+  #checkAt = Number.POSITIVE_INFINITY;
+
+  constructor(parts: ReadParts, requests: PatternRequests) {
+    this.#parts = parts;
+    this.#requests = requests;
+    this.#serveDue = parts.slices.job(() => this.#serveAll());
+    this.#host = {
+      requests,
+      iteration: () => parts.placement.table.iteration,
+      beganAt: () => parts.clock.beganAt * STAMPS_PER_MS,
+      newStreamId: (stream) => {
+        this.#byId.set(++this.#lastStreamId, stream);
+        return this.#lastStreamId;
+      },
+      onRoundEnded: (stream, error) => this.#onRoundEnded(this.#served.get(stream)!, error),
+    };
+  }
+
+  /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
+  read({ choice, after, limit, waitMs }: PatternQuery, answer: ResultCallback<PatternPage>): () => void {
+    const { now } = this.#parts.slices;
+    const place = after === 'now' ? null : after === 'start' ? START : parsePlace(after);
+    if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
+      throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
+    const selection = new Selection(choice);
+    const readers = this.#readers.get(selection.key) ?? { selection, served: new Set(), parked: new Set() };
+    this.#readers.set(selection.key, readers);
+    const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
+    const failsAt = Math.max(waitsUntil, now + TIMEOUTS.readMs);
+    const read = {
+      after: place,
+      isNow: place === null,
+      isStart: place === START,
+      limit,
+      waitsUntil,
+      failsAt,
+      round: 0,
+      answer,
+    };
+    readers.parked.add(read);
+    this.#checkAt = Math.min(this.#checkAt, now + CHECK_MS);
+    this.#schedule(readers);
+    return () => {
+      readers.parked.delete(read);
+      for (const { reads } of readers.served) reads.delete(read);
+    };
+  }
+
+  onWake(id: number): void {
+    const served = this.#served.get(this.#byId.get(id)!);
+    served?.stream.onWake();
+    if (served !== undefined) this.#schedule(served.readers);
+  }
+
+  /** A table or a link has changed, so the owners have ended the streams. */
+  reopenAll(): void {
+    for (const served of this.#served.values()) {
+      served.stream.close();
+      this.#schedule(served.readers);
+    }
+    this.#byId.clear();
+  }
+
+  #onRoundEnded(served: Served, error: ErrorBody | null): void {
+    if (error === null) return this.#schedule(served.readers);
+    if (error.code !== 'moved') return failAll(served.reads, error);
+    served.isPaused = true;
+    this.#requests.later(() => {
+      served.isPaused = false;
+      this.#schedule(served.readers);
+    });
+  }
+
+  /** The work waits for the end of the turn, so that readers which come together begin one stream. */
+  #schedule(readers: Readers): void {
+    this.#due.add(readers);
+    this.#serveDue(0);
+  }
+
+  *#serveAll(): Generator<number, void> {
+    for (const readers of this.#due) {
+      this.#due.delete(readers);
+      const refusal = this.#requests.refusal();
+      if (refusal !== null) failAll(readers.parked, refusal);
+      this.#placeParked(readers);
+      for (const served of [...readers.served]) {
+        if (refusal === null) yield* this.#serve(served);
+        else failAll(served.reads, refusal);
+      }
+      yield COST.channel;
+    }
+  }
+
+  #placeParked(readers: Readers): void {
+    const { parked, served } = readers;
+    const place = (read: Read, { stream, reads }: Served): void => {
+      read.round = stream.roundsBegun + 1;
+      parked.delete(read);
+      reads.add(read);
+    };
+    // the stream that is furthest on comes first, so that those behind it lose their readers
+    const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
+    for (const read of parked) {
+      const found = streams.find(({ stream }) => isFor(stream, read.after));
+      if (found !== undefined) place(read, found);
+    }
+    // a stream that has just begun may reach the others with its first round
+    const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
+    if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
+    const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
+    const stream = new PatternStream(
+      this.#host,
+      readers.selection,
+      first.after === null ? 0 : stampBefore(first.after),
+    );
+    const added = { stream, readers, reads: new Set<Read>(), usedAt: this.#parts.slices.now, isPaused: false };
+    served.add(added);
+    this.#served.set(stream, added);
+    place(first, added);
+  }
+
+  #makeRoom({ served }: Readers): boolean {
+    if (served.size < STREAMS_PER_PATTERN) return true;
+    const idle = [...served].find((one) => this.#isIdle(one, IDLE_MS.ifNeeded));
+    if (idle !== undefined) this.#close(idle);
+    return idle !== undefined;
+  }
+
+  #isIdle({ reads, usedAt }: Served, ms: number): boolean {
+    return reads.size === 0 && this.#parts.slices.now - usedAt >= ms;
+  }
+
+  #close(served: Served): void {
+    served.stream.close();
+    served.readers.served.delete(served);
+    this.#served.delete(served.stream);
+  }
+
+  /** Answers the reads that can be answered, and begins a round if the others need one. */
+  *#serve(served: Served): Generator<number, void> {
+    const { stream, reads } = served;
+    for (const read of [...reads]) {
+      const page = reads.has(read) && stream.roundsDone >= read.round ? this.#pageFor(read, stream) : null;
+      if (page === null) continue;
+      reads.delete(read);
+      served.usedAt = this.#parts.slices.now;
+      read.answer({ ok: true, value: page });
+      yield COST.send + page.items.length * COST.glance;
+    }
+    if (reads.size === 0 || served.isPaused) return;
+    const { window } = stream;
+    const places = [...reads].flatMap(({ after }) => after ?? []);
+    const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
+    if (!needsRound && !stream.hasNews) return;
+    const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
+    const bytesMax = Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size);
+    window?.trim(
+      bytesMax,
+      places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),
+    );
+    stream.pull(wantsItems);
+  }
+
+  /** Null if the read has to wait. */
+  #pageFor(read: Read, stream: PatternStream): PatternPage | null {
+    const window = stream.window!;
+    if (read.isNow) {
+      // the position is later than all entries so far, and all owners must have closed it
+      if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
+      return read.after !== null && read.after.stamp <= window.upTo
+        ? { items: [], position: formatPlace(read.after) }
+        : null;
+    }
+    const page = window.page(read.after!, read.limit);
+    // a reader from the start expects nothing of channels that are forgotten
+    const items = read.isStart ? page.items.filter(({ channel }) => channel !== '') : page.items;
+    if (items.length === 0) read.after = page.end;
+    const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
+    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(page.end) } : null;
+  }
+
+  nextWakeAt(): number {
+    return this.#checkAt;
+  }
+
+  tick(now: number): void {
+    if (now < this.#checkAt) return;
+    this.#checkAt = this.#readers.size === 0 ? Number.POSITIVE_INFINITY : now + CHECK_MS;
+    for (const [key, readers] of this.#readers) {
+      let isDue = readers.parked.size > 0;
+      for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
+        for (const read of reads) {
+          isDue ||= now >= read.waitsUntil;
+          if (now >= read.failsAt + 2 * CHECK_MS && reads.delete(read)) read.answer({ ok: false, error: NO_ANSWER });
+        }
+      }
+      for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
+      if (isDue) this.#schedule(readers);
+      else if (readers.served.size === 0) this.#readers.delete(key);
+    }
+    for (const [id, stream] of this.#byId) if (stream.id !== id) this.#byId.delete(id);
+  }
+
+  /** This node has stopped. */
+  failAll(): void {
+    const error = plainError('draining').toBody();
+    for (const { parked } of this.#readers.values()) failAll(parked, error);
+    for (const { reads } of this.#served.values()) failAll(reads, error);
+  }
+}
+
+function failAll(reads: Set<Read>, error: ErrorBody): void {
+  for (const read of [...reads]) if (reads.delete(read)) read.answer({ ok: false, error });
+}
+
+/** Whether the stream has what follows the place, or will have it next. `place` is null for now. */
+function isFor({ window, isCatchingUp, roundsDone }: PatternStream, place: PatternPlace | null): boolean {
+  if (window === null) return place === null;
+  if (place === null) return !isCatchingUp;
+  return window.reaches(place) && (place.stamp <= window.upTo + 1 || (!isCatchingUp && roundsDone > 0));
+}
+
+/** Null is now, and so later than any place. */
+function isEarlier(place: PatternPlace | null, than: PatternPlace | null): boolean {
+  return place !== null && (than === null || comparePlaces(place, than) < 0);
+}
+
+/** The stamp after which a stream must begin to have all that follows the place. */
+function stampBefore(place: PatternPlace): number {
+  return comparePlaces(place, placeAfter(place.stamp)) === 0 ? place.stamp : Math.max(1, place.stamp - 1);
+}

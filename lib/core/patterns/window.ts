@@ -1,0 +1,109 @@
+/** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
+import { idToDelete, withoutData } from '../../wire/entry.js';
+import { stampOf, stampOfVersion } from '../../wire/entry-head.js';
+import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
+import type { PatternItem } from '../../wire/patterns.js';
+import { Deque } from '../memory/deque.js';
+import { bytesOfItem } from './items.js';
+
+const PAGE_BYTES = 1024 * 1024;
+
+export class ItemWindow {
+  /** The window has all items after `#from`, and up to the stamp `#upTo`. */
+  #from: PatternPlace;
+  #upTo: number;
+  readonly #items = new Deque<PatternItem>();
+  #bytes = 0;
+  /** The stamps of deletions that may apply to items here, by channel and id; the id of a clearing is ''. */
+  readonly #deletions = new Map<string, number>();
+
+  constructor(after: number) {
+    this.#from = placeAfter(after);
+    this.#upTo = after;
+  }
+
+  get upTo(): number {
+    return this.#upTo;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** No item that follows the place has left the window. */
+  reaches(place: PatternPlace): boolean {
+    return comparePlaces(this.#from, place) <= 0;
+  }
+
+  /** Whether an item follows the place. */
+  hasAfter(place: PatternPlace): boolean {
+    const last = this.#items.at(this.#items.end - 1);
+    return last !== undefined && comparePlaces(last, place) > 0;
+  }
+
+  /** `items`: all that follow the window up to this stamp, sorted. */
+  append(items: readonly PatternItem[], upTo: number): void {
+    for (const item of items) {
+      this.#items.push(item);
+      this.#bytes += bytesOfItem(item);
+    }
+    this.#upTo = upTo;
+  }
+
+  /** Removes the oldest items until at most this many bytes are left, but none that follow `keptAfter`. */
+  trim(bytesMax: number, keptAfter: PatternPlace): void {
+    while (this.#bytes > bytesMax && comparePlaces(this.#items.peek()!, keptAfter) <= 0) {
+      const { stamp, rank } = this.#items.peek()!;
+      this.#bytes -= bytesOfItem(this.#items.shift()!);
+      this.#from = { stamp, rank };
+    }
+    for (const [name, stamp] of this.#deletions) {
+      if (stamp > this.#from.stamp) break;
+      this.#deletions.delete(name);
+    }
+  }
+
+  addDeletion({ channel, entry, stamp }: PatternItem): void {
+    const id = entry && idToDelete(entry);
+    if (id === undefined) return;
+    const name = `${channel}\n${id ?? ''}`;
+    this.#deletions.delete(name);
+    this.#deletions.set(name, stamp);
+  }
+
+  /** Up to `limit` items that follow the place, and the place after them. */
+  page(after: PatternPlace, limit: number): { readonly items: PatternItem[]; readonly end: PatternPlace } {
+    const items: PatternItem[] = [];
+    let bytes = 0;
+    for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
+      if (items.length >= limit || bytes >= PAGE_BYTES) return { items, end: items.at(-1)! };
+      const item = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
+      if (item === null) continue;
+      items.push(item);
+      bytes += bytesOfItem(item);
+    }
+    return { items, end: after.stamp > this.#upTo ? after : placeAfter(this.#upTo) };
+  }
+
+  #indexAfter(place: PatternPlace): number {
+    let low = this.#items.first;
+    for (let high = this.#items.end; low < high; ) {
+      const middle = Math.floor((low + high) / 2);
+      if (comparePlaces(this.#items.at(middle)!, place) <= 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Null if the item's message was deleted. A deleted value stays without its data, because it removes its key. */
+  #withoutDeleted(item: PatternItem): PatternItem | null {
+    const { entry, channel } = item;
+    if (entry === undefined || entry.kind === 'deletion') return item;
+    const stamp = entry.version === undefined ? stampOf(entry) : stampOfVersion(entry.version);
+    const ids = ['', entry.replaces ?? entry.repeats ?? entry.id];
+    if (!ids.some((id) => stamp < (this.#deletions.get(`${channel}\n${id}`) ?? 0))) return item;
+    return entry.key === undefined
+      ? null
+      : { ...item, entry: { ...withoutData(entry), kind: 'erased' }, gap: undefined };
+  }
+}

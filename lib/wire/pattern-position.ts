@@ -1,0 +1,39 @@
+/**
+ * The position of a reader of many channels. It reads the entries of all channels in the order of their stamps, so one place in that
+ * order says what it has (docs/design/patterns.md). As text it is `m~<stamp>.<rank>` in base 36, or `m~<stamp>` after all of a stamp.
+ */
+import { HalodError } from './errors.js';
+
+export interface PatternPlace {
+  readonly stamp: number;
+  /** Orders the entries that have the same stamp. It is usually their slot. */
+  readonly rank: number;
+}
+
+export const RANK_MAX = 0xf_ffff;
+
+const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?$/;
+
+/** The place after all entries with this stamp. */
+export function placeAfter(stamp: number): PatternPlace {
+  return { stamp, rank: RANK_MAX };
+}
+
+export function comparePlaces(a: PatternPlace, b: PatternPlace): number {
+  return a.stamp - b.stamp || a.rank - b.rank;
+}
+
+export function formatPlace({ stamp, rank }: PatternPlace): string {
+  return rank === RANK_MAX ? `m~${stamp.toString(36)}` : `m~${stamp.toString(36)}.${rank.toString(36)}`;
+}
+
+/** @throws HalodError `bad-position` */
+export function parsePlace(position: string): PatternPlace {
+  const [, stamp = '', rank] = POSITION.exec(position) ?? [];
+  const place = { stamp: Number.parseInt(stamp, 36), rank: rank === undefined ? RANK_MAX : Number.parseInt(rank, 36) };
+  if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return place;
+  throw new HalodError(
+    'bad-position',
+    'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~',
+  );
+}

@@ -1,0 +1,108 @@
+/**
+ * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
+ * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
+ */
+import { bufferOver } from './bytes.js';
+import type { GapReason } from './client.js';
+import type { Entry } from './entry.js';
+import { viewOf } from './entry-head.js';
+import { readDelivered } from './entry-reader.js';
+import { ERRORS, type ErrorCode } from './errors.js';
+import { bool, bytes, fail, list, text, uint } from './fields.js';
+import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
+import { LIMITS } from './limits.js';
+import type { PatternPlace } from './pattern-position.js';
+import { GAP_REASONS } from './routing.js';
+
+export const PATTERNS_FROM = 160;
+/** Nodes of this wire version or a later one know these messages. */
+export const WIRE_WITH_PATTERNS = 3;
+
+/** What a reader of many channels gets: an entry, or a gap. The `channel` of a gap is '' if it may concern any of them. */
+export type PatternItem = PatternPlace & { readonly channel: string } & (
+    | { readonly entry: Entry; readonly gap?: undefined }
+    | { readonly entry?: undefined; readonly gap: GapReason }
+  );
+
+/** The channels that match one pattern or, with `isLiteral`, those with one of these names. */
+export interface ChannelChoice {
+  readonly names: readonly string[];
+  readonly isLiteral: boolean;
+}
+
+const channel = textUpTo(LIMITS.channelBytesMax);
+const word = textUpTo(64);
+const place = record({ stamp: uint, rank: uint });
+const choice = record({ names: listOf(channel, LIMITS.groupChannelsMax), isLiteral: bool });
+const ofTable = { req: uint, iteration: word };
+const ofGroup = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
+const indexes = listOf(uint, LIMITS.patternPageMax);
+
+const item: Field<PatternItem> = {
+  read(value) {
+    const [stamp, rank, name, content] = list(value, 4);
+    const where = { stamp: uint(stamp), rank: uint(rank), channel: channel(name) };
+    if (typeof content === 'number') return { ...where, gap: GAP_REASONS[content] ?? fail('no such reason') };
+    // a copy, because an item may be kept for much longer than its frame
+    return { ...where, entry: readDelivered(Buffer.from(bufferOver(bytes(content))), where.channel, '') };
+  },
+  write: ({ stamp, rank, channel, entry, gap }) => [
+    stamp,
+    rank,
+    channel,
+    entry === undefined ? GAP_REASONS.indexOf(gap) : viewOf(entry),
+  ],
+};
+
+const MESSAGES = {
+  'pattern-refusal': [160, { req: uint, code: errorCode, message: textUpTo(1_000) }],
+  /**
+   * Asks for up to about `limit` more items of a stream. The first request has `opening`, whose `after` is 0 for `now`. The answer
+   * should reach the stamp `closeAt`.
+   */
+  'pattern-pull': [
+    161,
+    { ...ofTable, stream: uint, opening: nullable(record({ choice, after: uint })), closeAt: uint, limit: uint },
+  ],
+  /**
+   * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `ghosts` are the places of
+   * entries that have arrived late, and so are items at later places.
+   */
+  'pattern-page': [
+    162,
+    { req: uint, upTo: uint, hasMore: bool, items: listOf(item), deletions: listOf(item), ghosts: listOf(place) },
+  ],
+  /** The stream has a new item. */
+  'pattern-wake': [163, { stream: uint }],
+  'pattern-close': [164, { stream: uint }],
+  /** Asks for the number of messages after a place. */
+  'pattern-count': [165, { ...ofTable, choice, after: place }],
+  'pattern-number': [166, { req: uint, count: uint }],
+  /** Asks for the channels that have keys, beginning at a slot. */
+  'pattern-list': [167, { ...ofTable, choice, fromSlot: uint }],
+  /** They are all that the sender owns in the slots before `toSlot`. */
+  'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
+
+  /** Creates the group, which then reads what follows the place `after`. */
+  'group-put': [170, { ...ofGroup, choice, leaseMs: uint, after: place }],
+  'group-delete': [171, ofGroup],
+  /** The sender chooses the `receipt`, so that it gets the same messages if it has to ask again. */
+  'group-next': [172, { ...ofGroup, receipt: word, limit: uint, waitMs: uint }],
+  /** `done` and `failed` are indexes of the receipt's messages. If `done` is null, it means all that have not failed. */
+  'group-ack': [173, { ...ofGroup, receipt: word, done: nullable(indexes), failed: indexes }],
+  'group-status': [174, ofGroup],
+  /** The answer to all requests about a group. `open`: the messages up to the place `upTo` that are not acknowledged. */
+  'group-answer': [
+    175,
+    { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items: listOf(item) },
+  ],
+} as const;
+
+export type PatternMessage = MessageOf<typeof MESSAGES>;
+export type PatternMessageOf<T extends PatternMessage['type']> = Extract<PatternMessage, { type: T }>;
+export const { encode: encodePattern, decode: decodePattern } = codecOf(MESSAGES);
+
+function errorCode(value: unknown): ErrorCode {
+  const code = text(value, 64);
+  return Object.hasOwn(ERRORS, code) ? (code as ErrorCode) : 'internal';
+}

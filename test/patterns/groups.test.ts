@@ -1,0 +1,114 @@
+/** Workers share the messages of a group: each channel with one worker at a time, in order, and at least once. */
+import test from 'ava';
+import { GROUP_PREFIX } from '../../lib/core/groups/names.js';
+import { LIMITS } from '../../lib/wire/limits.js';
+import { PatternCluster, shown } from './cluster.js';
+
+/** Each message is `<channel><number>`. */
+function withGroup(messages: readonly string[], leaseMs?: number, cluster = new PatternCluster(3)) {
+  cluster.send('before', { channel: 'order:a' });
+  cluster.putGroup('order:*', leaseMs);
+  for (const text of messages) cluster.send(text, { channel: `order:${text[0]}` });
+  return cluster;
+}
+
+test('messages wait for a worker, and are gone once it has acknowledged them', (t) => {
+  const cluster = withGroup(['a1', 'b1', 'a2']);
+  cluster.run(120_000);
+  t.like(cluster.status(), { lag: 3, leased: 0 });
+  const batch = cluster.next(100, 0, cluster.live[1]);
+  t.deepEqual(shown(batch.items), ['a1', 'b1', 'a2']);
+  t.like(cluster.status(), { lag: 3, leased: 3 });
+  cluster.ack(batch, {}, cluster.live[2]);
+  t.like(cluster.status(), { lag: 0, leased: 0 });
+  cluster.run(120_000);
+  t.deepEqual(cluster.next().items, []);
+});
+
+test('a channel is with one worker at a time', (t) => {
+  const cluster = withGroup(['a1', 'a2', 'b1']);
+  const first = cluster.next(1);
+  t.deepEqual([shown(first.items), shown(cluster.next().items), cluster.next().items], [['a1'], ['b1'], []]);
+  cluster.ack(first);
+  t.deepEqual(shown(cluster.next().items), ['a2']);
+});
+
+test('what is not acknowledged within the lease goes to a worker that waits', (t) => {
+  const cluster = withGroup(['a1'], 5_000);
+  const late = cluster.next();
+  const beganAt = cluster.now;
+  const again = cluster.next(100, 25_000);
+  t.deepEqual(shown(again.items), ['a1']);
+  t.true(cluster.now - beganAt > 4_900);
+  cluster.ack(late);
+  t.is(cluster.status().lag, 1);
+});
+
+test('a message that fails comes again before the later ones of its channel, and is finally set aside', (t) => {
+  const cluster = withGroup(['a1', 'a2', 'b1']);
+  const batches: unknown[][] = [];
+  while (cluster.status().lag > 0) {
+    const batch = cluster.next(100, 30_000);
+    batches.push(shown(batch.items));
+    cluster.ack(batch, { failed: batches.at(-1)![0] === 'a1' ? [0] : [] });
+  }
+  t.deepEqual(batches, [['a1', 'a2', 'b1'], ['a1', 'a2'], ['a1'], ['a1'], ['a1'], ['a2']]);
+  t.is(cluster.status().setAside, 1);
+  t.like(shown(cluster.readAll('#failed:work', 'start').items), [{ channel: 'order:a', data: 'a1' }]);
+});
+
+test('a message that crashes its workers takes no others with it', (t) => {
+  const cluster = withGroup(['a1', 'b1', 'b2'], 1_000);
+  const done: unknown[] = [];
+  for (let i = 0; cluster.status().lag > 0; i++) {
+    t.true(i < 3 * LIMITS.groupTriesMax);
+    const batch = cluster.next(100, 3_000);
+    if (shown(batch.items).includes('b1')) continue;
+    done.push(...shown(batch.items));
+    cluster.ack(batch);
+  }
+  t.deepEqual([done, cluster.status().setAside], [['a1', 'b2'], 1]);
+});
+
+for (const how of ['killed', 'drained'] as const) {
+  test(`leases and acknowledgements hold when the group's node is ${how}`, (t) => {
+    const cluster = withGroup(['a1', 'b1', 'c1', 'a2', 'b2']);
+    const open = cluster.next(2);
+    cluster.ack(cluster.next(1));
+    const owner = cluster.ownerOf(`${GROUP_PREFIX}work`);
+    if (how === 'drained') {
+      owner.core.drain(cluster.now);
+      cluster.runUntil(() => owner.core.state === 'left', 30_000);
+    }
+    cluster.kill(owner);
+    t.deepEqual(shown(open.items), ['a1', 'a2']);
+    t.deepEqual(shown(cluster.next().items), ['c1', 'b2']);
+    cluster.ack(open);
+    t.like(cluster.status(), { lag: 2, leased: 2 });
+  });
+}
+
+test('a group gets a gap for messages that the history no longer has', (t) => {
+  const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
+  cluster.putGroup('order:*');
+  cluster.run(20_000);
+  for (const text of ['a1', 'a2']) cluster.send(text, { channel: 'order:a' });
+  t.deepEqual(shown(cluster.next().items), ['gap in order:a', 'a2']);
+});
+
+test('the same group again changes nothing, another one with its name is refused, and a deleted one is gone', (t) => {
+  const cluster = withGroup(['a1']);
+  cluster.putGroup('order:*');
+  t.is(cluster.status().lag, 1);
+  t.throws(() => cluster.putGroup('room:*'), { code: 'exists' });
+  t.deepEqual(
+    cluster.call(({ groupCalls }, answer) => groupCalls.names(answer)),
+    ['work'],
+  );
+  cluster.call(({ groupCalls }, answer) => groupCalls.delete('work', answer));
+  t.throws(() => cluster.next(), { code: 'not-found' });
+  t.deepEqual(
+    cluster.call(({ groupCalls }, answer) => groupCalls.names(answer)),
+    [],
+  );
+});
