@@ -143,6 +143,11 @@ test('keys and edits arrive with tags, deletions not at all, and messages that a
   t.deepEqual(await dataOf(again, 2), ['edited', 'dinner']);
 });
 
+test('a client may send an empty list of subprotocols', async (t) => {
+  const client = new PlainClient(t, (await startDoor(t)).url, 'json', { 'sec-websocket-protocol': '' });
+  t.truthy((await client.ask({ connect: {} })).connect);
+});
+
 test('a channel without history is not recoverable', async (t) => {
   const node = await startDoor(t, { channels: { typing: { history: 0 } } });
   const client = await connected(t, node);

@@ -140,6 +140,7 @@ test('only apps can revoke access, and a call with missing, extra or invalid fie
     ['/v1/disconnect', '"bob"'],
     ['/v1/kick', { user: 'bob' }],
     ['/v1/kick', { user: 'bob', channel: '@bob' }],
+    ['/v1/kick', { user: { toString: 1 }, channel: 'room' }],
     ['/v1/kick', { user: 'bob', channel: 'room', for: 'ever' }],
     ['/v1/revoke', {}],
     ['/v1/revoke', { id: 'a', user: 'bob' }],

@@ -90,14 +90,14 @@ export class Revoker {
 
   async kick(user: string, channel: string, options: KickOptions = {}): Promise<RevocationResult> {
     checkChannel(channel);
-    if (channel === `@${user}`) {
+    if (channel === `@${readUser(user)}`) {
       throw new HalodError(
         'bad-request',
         'a user can always read its own channel; disconnect the user or revoke its tokens instead',
       );
     }
     const until = options.for === undefined ? {} : { until: Date.now() + readDurationMs(options.for) };
-    return this.#revoke({ kind: 'kick', subject: readUser(user), channel, ...until });
+    return this.#revoke({ kind: 'kick', subject: user, channel, ...until });
   }
 
   async revoke({ id, user, before }: RevokeOptions): Promise<RevokeResult> {

@@ -28,6 +28,8 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
     // these clients follow no redirect, so they have to try their address again
     if (core.state === 'draining') throw plainError('draining');
     if (core.balance.isFull) throw core.balance.refusal();
+    // the Python client sends this header empty for JSON, which ws would refuse
+    if (request.headers['sec-websocket-protocol'] === '') delete request.headers['sec-websocket-protocol'];
     const arrival = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
     const asksForProtobuf = (query.get('format') ?? query.get('cf_protocol')) === 'protobuf';
     return (opened) => {
