@@ -191,6 +191,21 @@ test('the server subscribes a client to its own channel and to those that its to
   t.is(again.publications()[2]!.offset, again.publications()[0]!.offset);
 });
 
+test("a client that subscribes to its user's channel as it connects gets that subscription, and none by the server", async (t) => {
+  const node = await startDoor(t, { tokenSecret: SECRET });
+  const client = new PlainClient(t, node.url);
+  t.truthy((await client.ask({ connect: { token: await sign() } }, { subscribe: { channel: '@ann' } })).subscribe);
+  await node.publish('@ann', 1);
+  t.deepEqual([await dataOf(client, 1), client.replies[0]!.connect!.subs], [[1], undefined]);
+});
+
+test('a frame of Protobuf with very many fields closes its connection', async (t) => {
+  const client = await connected(t, await startDoor(t), '', 'protobuf');
+  // a command of 2^16 bytes, all of them the field `id` with the value 0
+  client.ws.send(Buffer.concat([Buffer.of(0x80, 0x80, 4), Buffer.alloc(2 ** 16, Buffer.of(8, 0))]));
+  t.is(await client.waitForClose(), 3501);
+});
+
 test('a token for one channel allows reading that channel on a connection of its user, and nothing else at any door', async (t) => {
   const node = await startDoor(t, { tokenSecret: SECRET });
   const client = await connected(t, node, await sign({ channels: [] }));

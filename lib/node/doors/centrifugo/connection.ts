@@ -1,5 +1,6 @@
 /** A client of Centrifugo's protocol: turns its commands into requests at the gate, and what its session says into replies. */
 import type { IncomingMessage } from 'node:http';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { rateError } from '../../../core/session/request-costs.js';
 import type { After, ServerMessage } from '../../../wire/client.js';
 import type { Entry } from '../../../wire/entry.js';
@@ -34,17 +35,17 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   readonly #codec: ProtocolCodec;
   readonly #subscriptions = new ClientSubscriptions(this);
   /** Null once the client has sent `connect`. */
-  #arrival: UpgradeCredentials | null;
+  #upgrade: UpgradeCredentials | null;
   /** Set while the session waits to be admitted. */
   #onAdmitted: (() => void) | null = null;
   /** The client has its connect reply. */
   #isConnected = false;
 
-  constructor(opened: OpenedSocket, codec: ProtocolCodec, arrival: UpgradeCredentials) {
+  constructor(opened: OpenedSocket, codec: ProtocolCodec, upgrade: UpgradeCredentials) {
     super(opened);
     this.clientId = opened.context.random.name(CLIENT_ID_BYTES);
     this.#codec = codec;
-    this.#arrival = arrival;
+    this.#upgrade = upgrade;
     this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
   }
 
@@ -58,14 +59,14 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     const commands = this.#codec.read(data);
     if (commands.length === 0) throw new HalodError('bad-request', 'the frame is empty');
     for (const command of commands) {
-      if (this.#arrival === null || command.connect === undefined) this.accept(command);
-      else this.#connect(command.id ?? 0, command.connect, this.#arrival, commands);
+      if (this.#upgrade === null || command.connect === undefined) this.accept(command);
+      else this.#connect(command.id ?? 0, command.connect, this.#upgrade, commands);
     }
   }
 
   protected handle(command: ProtocolCommand): void {
     const { id = 0 } = command;
-    if (this.#arrival !== null) return this.#refuseCommand();
+    if (this.#upgrade !== null) return this.#refuseCommand();
     // a client whose token has expired may have sent more commands with its `connect`
     if (!this.#isConnected) return;
     if (command.send) return this.dismiss(DISCONNECT.notAvailable);
@@ -94,12 +95,12 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
   #connect(
     id: number,
     connect: CommandOf<'connect'>,
-    arrival: UpgradeCredentials,
+    upgrade: UpgradeCredentials,
     frame: readonly ProtocolCommand[],
   ): void {
-    this.#arrival = null;
+    this.#upgrade = null;
     if (id === 0) return this.#refuseCommand();
-    const credentials = { ...arrival.credentials, token: connect.token || arrival.credentials.token };
+    const credentials = { ...upgrade.credentials, token: connect.token || upgrade.credentials.token };
     const refuse = (refusal: HalodError): void => {
       if (!(refusal instanceof ExpiredToken)) return this.#closeForToken(refusal);
       // the client closes the connection itself, and comes back with a new token
@@ -107,15 +108,19 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
       this.expectIdentity(() => this.dismiss(DISCONNECT.stale));
     };
     const enter = (access: Access): void => {
-      // a client cannot have two subscriptions to a channel, so its own one takes the place of that in the token
+      // a client cannot have two subscriptions to a channel, so its own one takes the place of that by the server
       const wanted = new Set(frame.map(({ subscribe }) => subscribe?.channel));
-      const channels = (access.subscriptions ?? []).filter((name) => !wanted.has(name) && name !== `@${access.user}`);
+      const own = `@${access.user}`;
+      const channels = (access.subscriptions ?? []).filter((name) => !wanted.has(name) && name !== own);
       const entered = this.#enter(access, channels, connect.subs ?? {});
-      const welcome = (results: ReadonlyMap<string, TakeResult>): void => this.#welcome(id, access, results);
+      const welcome = (results: ReadonlyMap<string, TakeResult>): void => {
+        if (wanted.has(own)) this.#subscriptions.unsubscribeByServer(own);
+        this.#welcome(id, access, results);
+      };
       // many clients may wait to be admitted before this one
       this.waitFor(entered, welcome, (refusal) => this.closeWith(refusal), true);
     };
-    this.identify(() => this.context.authenticator.authenticate(credentials, arrival.request), enter, refuse);
+    this.identify(() => this.context.authenticator.authenticate(credentials, upgrade.request), enter, refuse);
   }
 
   /** Opens the session, and the subscriptions by the server. Leaves out those that the client may not have. @throws HalodError */
@@ -190,6 +195,8 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     if (session === null || this.full) return;
     const query = async () => {
       checkChannel(channel);
+      // one frame may ask for a thousand pages, and other clients must have their turns in between
+      await nextTurn();
       if (this.isInDebt) throw rateError();
       await allowReading(session, [channel], context);
       const page = await queryHistory(context, channel, request);

@@ -30,11 +30,11 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
     if (core.balance.isFull) throw core.balance.refusal();
     // the Python client sends this header empty for JSON, which ws would refuse
     if (request.headers['sec-websocket-protocol'] === '') delete request.headers['sec-websocket-protocol'];
-    const arrival = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
+    const upgrade = { credentials: credentialsFrom(request, query), request: gate.authenticates ? request : null };
     const asksForProtobuf = (query.get('format') ?? query.get('cf_protocol')) === 'protobuf';
     return (opened) => {
       const codec = asksForProtobuf || opened.ws.protocol === PROTOBUF ? PROTOBUF_CODEC : JSON_CODEC;
-      return new CentrifugoConnection(opened, codec, arrival);
+      return new CentrifugoConnection(opened, codec, upgrade);
     };
   },
 

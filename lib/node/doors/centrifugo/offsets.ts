@@ -21,16 +21,34 @@ const CHECKSUM_BITS = 21;
 /** How much the offset rises from one entry of a log to the next. */
 export const OFFSET_STEP = 2 ** CHECKSUM_BITS;
 
+/** What the other logs of a position contribute to an offset. */
+class OtherLogs {
+  #sum = 0;
+  #checksum = 0;
+
+  constructor(position: Position) {
+    for (const [log, s] of position) this.add(log, s);
+  }
+
+  add(log: LogId, s: number): void {
+    this.#sum += s;
+    this.#checksum ^= checksumOf(log, s);
+  }
+
+  /** The offset of entry 0 of `log`. `s` is what has been added of that log, which does not count. */
+  firstOffsetOf(log: LogId, s = 0): number {
+    const checksum = this.#checksum ^ checksumOf(log, s) ^ hash32(log);
+    return (this.#sum - s) * OFFSET_STEP + (checksum >>> (32 - CHECKSUM_BITS));
+  }
+}
+
+function checksumOf(log: LogId, s: number): number {
+  return s === 0 ? 0 : hash32(`${log}.${s}`);
+}
+
 /** The offset that entry 0 of `log` has for a reader who is at `position` in the other logs. */
 export function firstOffsetOf(log: LogId, position: Position): number {
-  let sum = 0;
-  let checksum = hash32(log);
-  for (const [other, s] of position) {
-    if (other === log || s === 0) continue;
-    sum += s;
-    checksum ^= hash32(`${other}.${s}`);
-  }
-  return sum * OFFSET_STEP + (checksum >>> (32 - CHECKSUM_BITS));
+  return new OtherLogs(position).firstOffsetOf(log, position.get(log));
 }
 
 /** `log`: that of the reader's last message. By default it is the last that the position names, which is usually the newest. */
@@ -69,17 +87,18 @@ export function positionAt(offset: number, epoch: Position, logs: Iterable<LogId
   if (offset === 0) return EMPTY_POSITION;
   if (!Number.isSafeInteger(offset)) return null;
   const fitting: Position[] = [];
-  const tryLog = (log: LogId, others: Position): void => {
-    const s = (offset - firstOffsetOf(log, others)) / OFFSET_STEP;
+  const tryLog = (log: LogId, firstOffset: number, others: Iterable<[LogId, number]>): void => {
+    const s = (offset - firstOffset) / OFFSET_STEP;
     if (Number.isInteger(s) && s > 0) fitting.push(new Map([[log, s], ...others]).set(log, s));
   };
-  for (const log of new Set([...epoch.keys(), ...logs])) tryLog(log, epoch);
+  const all = new OtherLogs(epoch);
+  for (const log of new Set([...epoch.keys(), ...logs])) tryLog(log, all.firstOffsetOf(log, epoch.get(log)), epoch);
   // a message from before the epoch's later logs began
-  const earlier = new Map<LogId, number>();
+  const earlier = new OtherLogs(EMPTY_POSITION);
   const named = [...epoch].filter(([, s]) => s > 0);
-  for (const [log, s] of named.slice(0, -1)) {
-    tryLog(log, earlier);
-    earlier.set(log, s);
+  for (const [i, [log, s]] of named.slice(0, -1).entries()) {
+    tryLog(log, earlier.firstOffsetOf(log), named.slice(0, i));
+    earlier.add(log, s);
   }
   return fitting.length === 1 ? fitting[0]! : null;
 }

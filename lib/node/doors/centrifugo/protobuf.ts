@@ -12,12 +12,20 @@ type Values = Record<string, unknown>;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
 
+/** Enough for a frame with the most commands. */
+const FIELDS_MAX = 16_384;
+
+const mapEntries = new Map<FieldType, MessageSchema>();
 const fieldsByNumber = new WeakMap<MessageSchema, ReadonlyMap<number, readonly [string, SchemaField]>>();
+
+/** Of the frame that is being read. A field takes as little as two bytes, and far longer to read than these take to send. */
+let fieldsLeft = 0;
 
 /** @throws HalodError `bad-request`, `too-large` */
 export function readProtobuf(frame: Buffer, schema: MessageSchema): object[] {
   const input = reader(frame);
   const messages: object[] = [];
+  fieldsLeft = FIELDS_MAX;
   try {
     while (input.pos < input.len) checkMessageCount(messages.push(readMessage(input, schema)));
     return messages;
@@ -33,6 +41,7 @@ function readMessage(input: Reader, schema: MessageSchema): Values {
   const fields = fieldsOf(schema);
   const message: Values = {};
   while (input.pos < end) {
+    if (--fieldsLeft < 0) throw new HalodError('too-large', `the frame has more than ${FIELDS_MAX} fields`);
     const tag = input.uint32();
     const known = fields.get(tag >>> 3);
     if (known === undefined) input.skipType(tag & 7);
@@ -111,7 +120,8 @@ function bytesOf(data: Data): Uint8Array {
 
 /** Maps are lists of such messages. */
 function mapEntryOf(type: FieldType): MessageSchema {
-  return { key: [1, 'string'], value: [2, type] };
+  if (!mapEntries.has(type)) mapEntries.set(type, { key: [1, 'string'], value: [2, type] });
+  return mapEntries.get(type)!;
 }
 
 function wireTypeOf(type: FieldType): number {
