@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { chmod, cp, mkdir, readdir, rm } from 'node:fs/promises';
 import { extname, join } from 'node:path';
-import { writeBundles, writeCommonJsTypes } from './bundles.js';
+import { writeBundles, writeCommonJsTypes, writeConsole } from './bundles.js';
 
 const PAGES = ['lib/console/assets', 'examples/demo/page'];
 /** Extensions of the files to copy. Directories have none, so '' includes them. */
@@ -23,5 +23,5 @@ for (const page of PAGES) {
   await mkdir(target, { recursive: true });
   await cp(page, target, { recursive: true, filter: (source) => COPIED_EXTENSIONS.has(extname(source)) });
 }
-await Promise.all([writeBundles(out), writeCommonJsTypes(out)]);
+await Promise.all([writeBundles(out), writeCommonJsTypes(out), writeConsole(out)]);
 await chmod(join(out, 'lib/cli/main.js'), 0o755);

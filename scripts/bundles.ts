@@ -1,9 +1,9 @@
 /**
  * What the package offers besides its modules: the client minified for pages, the same in one file for script tags and for tools
- * that only load CommonJS, and types for projects that compile to CommonJS.
+ * that only load CommonJS, types for projects that compile to CommonJS, and the script of the console.
  */
 import { existsSync } from 'node:fs';
-import { readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
@@ -48,6 +48,23 @@ export async function writeBundles(out: string): Promise<void> {
     bundle: true,
     format: 'cjs',
     external: ['react', 'halod'],
+  });
+}
+
+/** The console's script includes its chart library, so the page needs no internet, and the package no dependency. */
+export async function writeConsole(out: string): Promise<void> {
+  const entry = join(out, 'lib/console/main.js');
+  if (!existsSync(entry)) return;
+  const licence = await readFile('node_modules/uplot/LICENSE', 'utf8');
+  await copyFile('node_modules/uplot/dist/uPlot.min.css', join(out, 'lib/console/assets/uplot.css'));
+  await build({
+    entryPoints: [entry],
+    outfile: join(out, 'lib/console/assets/console.js'),
+    bundle: true,
+    minify: true,
+    format: 'esm',
+    nodePaths: [resolve('node_modules')],
+    banner: { js: `/*! Includes uPlot, https://github.com/leeoniya/uPlot\n${licence}*/` },
   });
 }
 

@@ -1,11 +1,11 @@
 /** `halod status`: shows the nodes and sources of a cluster, as one node sees them. */
 
-import type { Rates } from '../console/assets/rates.js';
 import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { EXIT } from './failure.js';
 import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
+import type { Rates } from './rates.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getCluster } from './request.js';
 
 /** Fits into a terminal of 80 columns. */

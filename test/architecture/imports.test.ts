@@ -15,9 +15,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   index: ['wire', 'core', 'config', 'node'],
   // If an adapter needs something that the public API lacks, add it to that API.
   adapters: ['index'],
-  // The console imports only types. Its page loads the client's code from the node.
+  // The console imports only types, except from wire. Its page loads the client's code from the node.
   console: ['client', 'core', 'wire', 'node'],
-  cli: ['wire', 'config', 'client', 'console', 'core', 'index', 'node'],
+  cli: ['wire', 'config', 'client', 'core', 'index', 'node'],
 };
 
 /** Packages that only the named parts may use: they are slow to load, or have no place in a browser or in the core. */
@@ -31,6 +31,8 @@ const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   jose: ['node', 'cli'],
   'prom-client': ['node'],
   commander: ['cli'],
+  // bundled into the console's script
+  uplot: ['console'],
   debug: ['node'],
   react: ['react'],
   // by its own name, so that the bundler chooses the client's entry for the platform

@@ -1,7 +1,7 @@
 /** What the console says first about a cluster. */
 
 import test from 'ava';
-import { healthOf } from '../../lib/console/assets/health.js';
+import { healthOf } from '../../lib/console/health.js';
 import type { ClusterInfo, NodeInfo } from '../../lib/core/api.js';
 
 /** Each node is alive and owns 100 of the slots, unless its entry says otherwise. */

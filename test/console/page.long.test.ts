@@ -1,74 +1,111 @@
 /** The console in a real browser. */
-
-import { createNode } from '../../lib/index.js';
+import type { ExecutionContext } from 'ava';
+import type { Page } from 'playwright-core';
+import { createToken } from '../../lib/index.js';
 import { testWithChromium } from '../needs.js';
+import { startCluster, startNode, TestSocket } from '../node/running.js';
 import { launch, offScreen, openPage, PHONE, readsLeftToRight } from './chromium.js';
 
-testWithChromium('the console shows the nodes, watches a channel and publishes to it', async (t) => {
-  const first = await createNode({ port: 0, preset: 'local' });
-  const second = await createNode({ port: 0, preset: 'local', seeds: [first.url] });
+const HTML = '<img src=x onerror=alert(1)>';
+
+async function open(t: ExecutionContext, url: string) {
   const browser = await launch();
-  try {
-    const { page, errors } = await openPage(browser, `${second.url}/console`);
-    for (const { id } of [first, second]) await page.getByText(id).waitFor();
-    t.is(await page.textContent('#figure-nodes'), '2');
+  t.teardown(() => browser.close());
+  return openPage(browser, url);
+}
 
-    await page.fill('#channel', 'room:1');
-    await page.click('#watch button');
-    await page.fill('#data', '{"text":"<img src=x onerror=alert(1)>"}');
-    await page.click('#publish button');
-    await page.locator('#messages li', { hasText: '<img src=x onerror=alert(1)>' }).waitFor();
-    t.is(await page.locator('#messages img').count(), 0, 'published HTML is shown as text');
-    t.regex((await page.textContent('#published'))!, /^stored on 2 nodes$/);
-    t.deepEqual(await offScreen(page, '#health, #nodes td, #publish button'), []);
+const scrollsSideways = (page: Page) => page.evaluate(() => document.documentElement.scrollWidth > innerWidth);
 
-    await first.publish('room:1', { name: '\u2069\u202eeve', age: 12 }, { id: 'x'.repeat(60) });
-    const line = page.locator('#messages li', { hasText: '"\\u2069\\u202eeve"' });
-    t.true(await readsLeftToRight(line, ':12}'));
-    await page.setViewportSize(PHONE);
-    await page.evaluate(() => scrollTo(0, 0));
-    t.deepEqual(await offScreen(page, '#health, #nodes td:not(:empty)'), []);
-    t.true((await line.locator('> span').boundingBox())!.width > 0.8 * PHONE.width);
+testWithChromium('the overview charts the cluster without the internet, and marks a failure', async (t) => {
+  const [first, second] = await startCluster(t, 2, { preset: 'local', console: true });
+  await new TestSocket(t, `${second!.url}/v1/ws?user=ann&relay=1`).waitFor('connected');
+  const { page, errors } = await open(t, `${second!.url}/console`);
+  for (const { id } of [first!, second!]) await page.locator('#nodes', { hasText: id }).waitFor();
+  await page.locator('#clients-values', { hasText: '1 connected' }).waitFor();
+  t.is(await page.locator('#charts canvas').count(), 4);
+  t.deepEqual(await offScreen(page, '#health, #charts canvas, #nodes td'), []);
+  const loaded = await page.evaluate(() =>
+    performance.getEntriesByType('resource').map(({ name }) => new URL(name).origin),
+  );
+  t.deepEqual([...new Set(loaded)], [second!.url]);
+  t.deepEqual(errors, []);
 
-    await first.publish('room:1', 'Dinner', { key: '<b>topic' });
-    await page.getByText('1 key').click();
-    t.is(await page.textContent('#state dl'), '<b>topic"Dinner"');
-    t.deepEqual(errors, []);
-
-    await first.close({ drain: false });
-    await page.locator('#health', { hasText: `1 node failed Restart or replace ${first.url}` }).waitFor();
-    await second.close({ drain: false });
-    await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
-  } finally {
-    await browser.close();
-    await second.close({ drain: false });
-    await first.close({ drain: false });
-  }
+  await first!.close({ drain: false });
+  await page.locator('#health', { hasText: `1 node failed Restart or replace ${first!.url}` }).waitFor();
+  await page.locator('#marks', { hasText: `${first!.id} failed` }).waitFor();
+  await second!.close({ drain: false });
+  await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
 });
 
-testWithChromium(
-  'the console of a cluster with an API key and tokens asks for the key, and watches and publishes with it',
-  async (t) => {
-    const tokenSecret = 'a secret of more than thirty-two bytes';
-    const node = await createNode({ port: 0, apiKey: 'open sesame', tokenSecret });
-    const browser = await launch();
-    try {
-      const { page } = await openPage(browser, `${node.url}/console`);
-      await page.setViewportSize(PHONE);
-      await page.getByText('This cluster needs its API key').waitFor();
-      t.deepEqual(await offScreen(page, '#key input, #key button'), []);
-      await page.fill('#key-value', 'open sesame');
-      await page.click('#key button');
-      await page.getByText(node.id).waitFor();
-      await page.fill('#channel', 'room:1');
-      await page.click('#watch button');
-      await page.fill('#data', '"with the key"');
-      await page.click('#publish button');
-      await page.locator('#messages li', { hasText: 'with the key' }).waitFor();
-      t.regex((await page.textContent('#published'))!, /^stored on 1 node$/);
-    } finally {
-      await browser.close();
-      await node.close();
-    }
-  },
-);
+testWithChromium('the keyboard leads from the channels to a reader, and names and data stay text', async (t) => {
+  const node = await startNode(t, { console: true });
+  const [user, channel] = [`${HTML}#?`, `room/${HTML}&${'x'.repeat(100)}`];
+  const query = new URLSearchParams({ user, channel });
+  await new TestSocket(t, `${node.url}/v1/ws?${query}`).waitFor('subscribed', 2);
+  await node.publish(channel, { name: '\u2069\u202eeve', age: 12 }, { as: 'eve' });
+  await node.publish(channel, HTML, { key: '<b>topic' });
+  const { page, errors } = await open(t, `${node.url}/console#/channels?match=room`);
+  await page.setViewportSize(PHONE);
+
+  await page.locator('#list a').focus();
+  await node.publish(channel, 3);
+  await page.locator('#list [data-label="messages"]', { hasText: '3' }).waitFor();
+  t.false(await scrollsSideways(page));
+  // the refresh has kept the focus
+  await page.keyboard.press('Enter');
+  const line = page.locator('#messages tr', { hasText: '"\\u2069\\u202eeve"' });
+  t.true(await readsLeftToRight(line, ':12}'));
+  t.is(await line.locator('a').textContent(), 'eve');
+  t.is(await page.textContent('#values tbody'), `<b>topic"${HTML}"`);
+  t.false(await scrollsSideways(page));
+  t.is(await page.locator('main img').count(), 0);
+
+  await page.keyboard.press('Tab');
+  await page.keyboard.press('Enter');
+  await page.locator('#verdict').waitFor({ state: 'attached' });
+  await page.reload();
+  await page.locator('#verdict', { hasText: `"${user}" is subscribed to "${channel}"` }).waitFor();
+  t.is(await page.textContent('#connections a:last-child'), channel);
+  t.false(await scrollsSideways(page));
+  t.is(await page.locator('main img').count(), 0);
+  t.deepEqual(errors, []);
+});
+
+testWithChromium('the console asks for the API key, and asks again before it changes anything', async (t) => {
+  const tokenSecret = 'a secret of more than thirty-two bytes';
+  const node = await startNode(t, { apiKey: 'open sesame', tokenSecret, console: true });
+  const token = await createToken({ user: 'ann', secret: tokenSecret });
+  const ann = new TestSocket(t, `${node.url}/v1/ws?channel=room&token=${token}`);
+  await ann.waitFor('subscribed', 2);
+  const { page } = await open(t, `${node.url}/console#/channel?name=room`);
+  await page.setViewportSize(PHONE);
+  await page.getByText('This cluster needs its API key').waitFor();
+  t.deepEqual(await offScreen(page, '#key input, #key button'), []);
+  await page.keyboard.type('open sesame\n');
+  await page.locator('#facts a', { hasText: 'ann' }).waitFor();
+  t.deepEqual((await node.users()).problems, []);
+  const act = async (form: string, outcome: string): Promise<void> => {
+    await page.click(`${form} button`);
+    await page.click('#confirmed');
+    await page.locator('#outcome', { hasText: outcome }).waitFor();
+  };
+
+  await page.fill('#publish input', 'by mistake');
+  // the second key press is for the dialog, in which Cancel has the focus
+  for (let i = 0; i < 2; i++) await page.keyboard.press('Enter');
+  await page.fill('#publish input', 'on purpose');
+  await act('#publish', 'Stored on 1 node.');
+  t.is((await ann.waitFor('message')).data, 'on purpose');
+  await page.check('#live');
+  await page.locator('#figures div:first-child', { hasText: '2readers' }).waitFor();
+  await node.publish('room', 'fleeting', { keep: false });
+  await page.locator('#messages', { hasText: 'fleeting' }).waitFor();
+  await act('#delete', 'Deleted.');
+  t.deepEqual((await node.history('room')).messages, []);
+
+  await page.click('#facts a');
+  await page.fill('#kick input', 'room');
+  await act('#kick', 'Done on 1 node.');
+  await page.locator('#verdict', { hasText: '"ann" was kicked from "room".' }).waitFor();
+  t.false((await page.content()).includes(token) || page.url().includes('sesame'));
+});

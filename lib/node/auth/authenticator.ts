@@ -102,7 +102,7 @@ export class Authenticator {
   authenticate(credentials: Credentials, request: IncomingMessage | null = null): Access | Promise<Access> {
     const firstConnectedAt = Date.now() - credentials.clientAgeMs;
     const refuse = (error: unknown): never => {
-      if (error instanceof HalodError) this.#ports.userLog?.onUnidentified(credentials, error);
+      if (error instanceof HalodError) this.#ports.userLog?.onUnidentified(credentials, error, request?.url);
       throw error;
     };
     try {

@@ -86,7 +86,13 @@ export class UserLog {
   }
 
   /** The refusal is logged for the user that the credentials name, although they do not prove it. */
-  onUnidentified({ user, token, bearer }: Record<'user' | 'token' | 'bearer', string>, error: ErrorBody): void {
+  onUnidentified(
+    { user, token, bearer }: Record<'user' | 'token' | 'bearer', string>,
+    error: ErrorBody,
+    url = '',
+  ): void {
+    // that is how the console finds out whether it needs a key
+    if (url === '/v1/cluster' && token + bearer === '') return;
     this.onRefusal(claimedUser(token || bearer, user), 'connect', '', error);
   }
 

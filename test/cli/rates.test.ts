@@ -1,6 +1,6 @@
 /** How the console and `halod top` compute rates from the metrics. */
 import test from 'ava';
-import { RateMeter } from '../../lib/console/assets/rates.js';
+import { RateMeter } from '../../lib/cli/rates.js';
 
 /** `halod_published_totality` must not count as `halod_published_total`. */
 const METRICS = `# HELP halod_published_total messages

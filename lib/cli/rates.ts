@@ -1,4 +1,4 @@
-/** Computes the message rates of a node from two readings of its `/metrics`, for the console and for `halod top`. */
+/** Computes the message rates of a node from two readings of its `/metrics`, for `halod top`. */
 
 /** Messages per second. */
 export interface Rates {

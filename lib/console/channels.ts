@@ -1,0 +1,172 @@
+/** The list of channels, and the view of one. */
+import type { WireMessage } from '../wire/client.js';
+import type { ChannelInfo, ChannelList } from '../wire/inspection.js';
+import { formatAge, formatSize } from '../wire/units.js';
+import { apiKey, call, get, withQuery } from './api.js';
+import { countOf } from './cluster.js';
+import { byId, type Content, element, formatClock, formatNumber, jsonElement, link, show, table } from './text.js';
+import { ago, bindAction, bindList, channelLink, joined, type OpenView, showMissing, userLink } from './view.js';
+
+type ClientModule = typeof import('../client/index.js');
+type ShownMessage = Pick<WireMessage, 'time' | 'user' | 'data' | 'key' | 'id'>;
+
+/** Where every node serves halod/client. */
+const CLIENT_MODULE = '/console/client/index.js';
+const MESSAGES_SHOWN = 30;
+const KEYS_SHOWN = 100;
+
+export const openChannels: OpenView = (query) => {
+  const { options, nextLink } = bindList('channels', query);
+  return async () => {
+    const list = await get<ChannelList>('channels', options);
+    const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
+      return [
+        channelLink(channel),
+        ...[readers, rate, messages].map(formatNumber),
+        formatSize(bytes),
+        formatNumber(keys),
+      ];
+    });
+    return () => {
+      show(
+        'list',
+        table(['channel', '>readers', '>per second', '>messages', '>bytes', '>keys'], rows, 'No channel matches.'),
+      );
+      show('count', `${formatNumber(rows.length)} of ${countOf(list.total, 'channel')} `, nextLink(list.next));
+      showMissing(list);
+    };
+  };
+};
+
+export const openChannel: OpenView = (query, left) => {
+  const channel = query.get('name') ?? '';
+  const [live, stateDetails] = [byId<HTMLInputElement>('live'), byId<HTMLDetailsElement>('state')];
+  show('name', channel);
+  bindActions(channel);
+  bindLive(live, channel, left);
+  return async () => {
+    const info = await get<ChannelInfo>('channels/', { channel });
+    if (!left.aborted) showFacts(info);
+    // a large state is only read if the user opens it
+    if (stateDetails.hidden) stateDetails.open = info.keys <= KEYS_SHOWN;
+    const [history, { state }] = await Promise.all([
+      live.checked ? null : get<{ messages: WireMessage[] }>('history', { channel, last: String(MESSAGES_SHOWN) }),
+      info.keys > 0 && stateDetails.open ? get<{ state: object }>('state', { channel }) : { state: {} },
+    ]);
+    const values = Object.entries(state).slice(0, KEYS_SHOWN);
+    return () => {
+      if (history !== null && !live.checked) showMessages(history.messages, 'No message is stored.');
+      stateDetails.hidden = info.keys === 0;
+      show(
+        'key-count',
+        `State: ${countOf(info.keys, 'key')}${info.keys > KEYS_SHOWN ? `, of which ${KEYS_SHOWN} are shown` : ''}`,
+      );
+      show(
+        'values',
+        table(
+          ['key', 'value'],
+          values.map(([key, value]) => [element('bdi', key), jsonElement(value)]),
+        ),
+      );
+    };
+  };
+};
+
+function showFacts(info: ChannelInfo): void {
+  const { channel, readers, rate, messages, bytes, keys, users, retention: kept, holders, lastPublished } = info;
+  const figures = { readers, 'per second': rate, messages, keys };
+  const figure = (value: string, label: string): HTMLElement =>
+    element('div', element('b', value), element('span', label));
+  show(
+    'figures',
+    ...Object.entries(figures).map(([label, n]) => figure(formatNumber(n), label)),
+    figure(formatSize(bytes), 'on each holder'),
+  );
+  const facts: Record<string, Content> = {
+    'Read by': users.length === 0 ? 'no user' : joined(users.map((user) => userLink(user, channel))),
+    'Last stored': lastPublished === null ? 'never' : ago(lastPublished),
+    Retention:
+      kept === null
+        ? 'unknown'
+        : `${countOf(kept.messages, 'message')}, ${formatSize(kept.bytes)}, ${formatAge(kept.ageMs)}, ${countOf(kept.keys, 'key')}`,
+    Holders: joined(holders.map(({ id }, i) => element('span', link('#/overview', id), i === 0 ? ' (owner)' : ''))),
+  };
+  show('facts', ...Object.entries(facts).flatMap(([name, fact]) => [element('dt', name), element('dd', fact)]));
+  showMissing(info);
+}
+
+function showMessages(messages: readonly ShownMessage[], whenEmpty: string): void {
+  const rows = messages
+    .toReversed()
+    .map(({ time, user, data, key, id }) => [
+      element('span.quiet.short', formatClock(time)),
+      element('span.short', user ? userLink(user) : element('span.quiet', '–')),
+      jsonElement(data),
+      element('small.quiet', key === undefined ? id : `key ${key}`),
+    ]);
+  show('messages', table(['time', 'sender', 'data', 'id or key'], rows, whenEmpty));
+}
+
+/** Only a subscription shows messages that are not stored. It makes the console a reader, so the user has to choose it. */
+function bindLive(live: HTMLInputElement, channel: string, left: AbortSignal): void {
+  let client: ReturnType<ClientModule['connect']> | undefined;
+  left.addEventListener('abort', () => void client?.close());
+  live.addEventListener('change', async () => {
+    const { connect } = (await import(CLIENT_MODULE)) as ClientModule;
+    void client?.close();
+    if (!live.checked || left.aborted) return;
+    const key = apiKey();
+    // Browsers cannot send the key's header with a WebSocket. With `relay` the client is not redirected, so no other node gets the key.
+    client = connect([location.origin], {
+      relay: true,
+      transports: ['sse', 'poll'],
+      ...(key !== null && { apiKey: key }),
+    });
+    const messages: ShownMessage[] = [];
+    let frame = 0;
+    const add = (message: ShownMessage): void => {
+      if (messages.push(message) > MESSAGES_SHOWN) messages.shift();
+      cancelAnimationFrame(frame);
+      frame = requestAnimationFrame(() => left.aborted || showMessages(messages, ''));
+    };
+    const subscription = client.subscribe(channel, { last: MESSAGES_SHOWN });
+    subscription.on('subscribed', () => showMessages(messages, 'Waiting for a message.'));
+    subscription.on('message', add);
+    subscription.on('edited', (edit) => add({ ...edit, id: `edit of ${edit.id}` }));
+    subscription.on('gap', ({ reason }) =>
+      add({ time: Date.now(), data: 'messages are missing here', id: `gap: ${reason}` }),
+    );
+    subscription.on('error', ({ message }) => show('messages', element('p.bad', message)));
+  });
+}
+
+function bindActions(channel: string): void {
+  const name = JSON.stringify(channel);
+  bindAction(
+    'publish',
+    (text) => `Publish ${jsonOf(text)} to ${name}? All its readers will get it.`,
+    async (text) => {
+      const { copies } = await call<{ copies: number }>(
+        'POST',
+        'publish',
+        `{"channel":${name},"data":${jsonOf(text)}}`,
+      );
+      return `Stored on ${countOf(copies, 'node')}.`;
+    },
+  );
+  bindAction(
+    'delete',
+    () => `Delete all messages and keys of ${name}? This cannot be undone.`,
+    () => call('DELETE', withQuery('history', { channel })).then(() => 'Deleted.'),
+  );
+}
+
+/** JSON stays as it was typed, and any other text becomes a string. */
+function jsonOf(text: string): string {
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text);
+  }
+}

@@ -1,0 +1,101 @@
+/** The web console of a node: chooses the view by the address, and refreshes it and the cluster's health. It only uses public calls. */
+import type { ClusterInfo } from '../core/api.js';
+import type { SourceStatus } from '../node/sources/status.js';
+import { apiKey, get, RefusedCall, setApiKey } from './api.js';
+import { openChannel, openChannels } from './channels.js';
+import { type HealthNote, healthOf } from './health.js';
+import { openOverview, openSources } from './overview.js';
+import { byId, element, show } from './text.js';
+import { openUser, openUsers } from './users.js';
+import type { ClusterState, OpenView } from './view.js';
+
+const REFRESH_MS = 2_000;
+/** The pause after a refresh is at least this many times as long as it took, so that a large cluster is asked less often. */
+const PAUSE_FACTOR = 5;
+const PAUSE_MS_MAX = 10_000;
+
+const VIEWS = new Map<string, OpenView>([
+  ['overview', openOverview],
+  ['channels', openChannels],
+  ['channel', openChannel],
+  ['users', openUsers],
+  ['user', openUser],
+  ['sources', openSources],
+]);
+
+let current = new AbortController();
+
+function openView(): void {
+  current.abort();
+  current = new AbortController();
+  const [, path = '', search] = /^#\/(\w*)(?:\?(.*))?$/.exec(location.hash) ?? [];
+  const [name, query] = [VIEWS.has(path) ? path : 'overview', new URLSearchParams(search)];
+  const focused = document.activeElement?.id ?? '';
+  byId<HTMLDialogElement>('confirm').close('');
+  byId('view').replaceChildren(byId<HTMLTemplateElement>(`${name}-view`).content.cloneNode(true));
+  show('notice');
+  document.title = `${query.get('name') ?? name} · halod`;
+  document.body.dataset['view'] = name;
+  for (const tab of document.querySelectorAll<HTMLAnchorElement>('nav a'))
+    tab.ariaCurrent = tab.hash.startsWith(`#/${name}`) ? 'page' : null;
+  // the element that had the focus may be gone, and the keyboard would have to start at the top of the page
+  if (document.activeElement === document.body)
+    (document.getElementById(focused) ?? byId('view')).focus({ preventScroll: true });
+  void keepRefreshing(VIEWS.get(name)!(query, current.signal), current.signal);
+}
+
+async function keepRefreshing(read: ReturnType<OpenView>, left: AbortSignal): Promise<void> {
+  while (!left.aborted) {
+    const beganAt = performance.now();
+    const state = document.hidden ? undefined : await readCluster(left);
+    if (state === 'needs-key') return;
+    if (state !== undefined) {
+      const showAnswer = await read(state).catch((error: Error) => () => show('notice', error.message));
+      if (!left.aborted) showAnswer();
+    }
+    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(REFRESH_MS, PAUSE_FACTOR * (performance.now() - beganAt)));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
+  }
+}
+
+/** Shows the health. If the cluster cannot be read, what was shown before stays, marked as stale. */
+async function readCluster(left: AbortSignal): Promise<ClusterState | 'needs-key' | undefined> {
+  const cluster = await get<ClusterInfo>('cluster').catch((error: Error) => error);
+  if (left.aborted) return undefined;
+  const needsKey = cluster instanceof RefusedCall && (cluster.status === 401 || cluster.status === 403);
+  byId('key').hidden = !needsKey;
+  byId('view').hidden = needsKey;
+  document.body.classList.toggle('stale', cluster instanceof Error);
+  if (needsKey) {
+    const title = apiKey() === null ? 'This cluster needs its API key' : 'This is not the API key of the cluster';
+    showHealth([
+      { level: 'warn', title, advice: 'Enter the value of --api-key. It is kept until you close this tab.' },
+    ]);
+    byId('key-value').focus();
+    return 'needs-key';
+  }
+  if (cluster instanceof Error) {
+    const advice = `Check that it runs, or open the console of another node. (${cluster.message})`;
+    showHealth([{ level: 'bad', title: 'This node does not answer', advice }]);
+    return undefined;
+  }
+  const { sources } = await get<{ sources: SourceStatus[] }>('sources').catch(() => ({ sources: [] }));
+  show('cluster-name', cluster.cluster);
+  showHealth(healthOf(cluster, sources));
+  return { cluster, sources };
+}
+
+function showHealth(notes: readonly HealthNote[]): void {
+  byId('health').dataset['level'] = notes[0]!.level;
+  show('notes', ...notes.map(({ level, title, advice }) => element('li', element(`b.${level}`, title), ' ', advice)));
+}
+
+byId('key').addEventListener('submit', (event) => {
+  event.preventDefault();
+  const input = byId<HTMLInputElement>('key-value');
+  setApiKey(input.value.trim());
+  input.value = '';
+  openView();
+});
+addEventListener('hashchange', openView);
+openView();

@@ -1,0 +1,83 @@
+/** The first view, with the charts, the nodes and the latest problems of users; and the view of the sources. */
+import type { ClusterInfo, NodeInfo } from '../core/api.js';
+import type { Trends, UserList } from '../wire/inspection.js';
+import { get } from './api.js';
+import { openCharts, samplesWantedAfter } from './charts.js';
+import { countOf, isLive } from './cluster.js';
+import { type Content, element, formatNumber, link, show, table } from './text.js';
+import { incidentTable, type OpenView, showMissing } from './view.js';
+
+const COLOURS = 8;
+const PROBLEMS_SHOWN = 5;
+
+export const openOverview: OpenView = (_, left) => {
+  const draw = openCharts(left);
+  return async ({ cluster }) => {
+    // a node that has just failed delays the other answers
+    if (!left.aborted) showNodes(cluster);
+    const [trends, { problems }] = await Promise.all([
+      get<Trends>('trends', { since: String(samplesWantedAfter()) }),
+      get<UserList>('users', { limit: '1' }),
+    ]);
+    return () => {
+      draw(trends);
+      show(
+        'problems',
+        incidentTable(problems.slice(0, PROBLEMS_SHOWN), 'No refusal, gap or unusual disconnect in the last hour.'),
+      );
+      showMissing(trends);
+    };
+  };
+};
+
+function showNodes({ nodes, slots, copies, iteration, self, wanted }: ClusterInfo): void {
+  // nodes get their colours in the order of their start, as in the demo
+  const members = nodes
+    .toSorted((a, b) => a.generation - b.generation)
+    .map((node, index) => ({ node, colour: `var(--node-${index % COLOURS})` }))
+    .filter(({ node }) => node.state !== 'left');
+  const rows = members.map(({ node, colour }) => rowOf(node, colour, slots, node.id === self));
+  show('table', `${countOf(slots, 'slot')}, each on ${countOf(copies, 'node')} · table ${iteration}`);
+  show('wanted', `${countOf(wanted.nodes, 'node')} wanted: ${wanted.why}`);
+  show('bar', ...members.map(({ node, colour }) => patch(colour, percentOf(node.slots, slots))));
+  show('nodes', table(['node', 'state', 'address', '>slots', '>clients', '>weight', '>zone', '>version'], rows));
+}
+
+function rowOf(node: NodeInfo, colour: string, slots: number, isSelf: boolean): Content[] {
+  return [
+    element('code.node', patch(colour), node.id, element('small.quiet', isSelf ? ' this node' : '')),
+    element(`span.${node.state === 'alive' ? 'good' : isLive(node) ? 'warn' : 'bad'}`, node.state),
+    // a node chooses its own URL, which might be `javascript:…`
+    /^https?:\/\//.test(node.url) ? link(`${node.url}/console`, node.url) : node.url,
+    `${formatNumber(node.slots)} (${percentOf(node.slots, slots)})`,
+    isLive(node) ? (node.connections < 0 ? '?' : formatNumber(node.connections)) : '',
+    String(node.weight),
+    node.zone,
+    node.version,
+  ];
+}
+
+function patch(colour: string, width = ''): HTMLElement {
+  const created = element('i');
+  Object.assign(created.style, { background: colour, width });
+  return created;
+}
+
+function percentOf(part: number, whole: number): string {
+  return `${((100 * part) / whole).toFixed(1)}%`;
+}
+
+export const openSources: OpenView = () => async (state) => () => {
+  const rows = state.sources.map(({ name, node, state, lag, skipped, error }) => [
+    name,
+    element(`span.${state === 'running' ? 'good' : state === 'starting' ? 'warn' : 'bad'}`, state),
+    element('code', node),
+    error ?? '',
+    lag === null ? '?' : formatNumber(lag),
+    formatNumber(skipped),
+  ]);
+  show(
+    'sources',
+    table(['source', 'state', 'node', 'last error', '>lag', '>skipped'], rows, 'This node has no sources.'),
+  );
+};

@@ -1,0 +1,76 @@
+/** Builds the page from text that users and other nodes have chosen, so that it can neither become HTML nor change the text around it. */
+
+/** Characters that are invisible, or reverse the direction of what follows. */
+const CONTROLS = /[\p{Control}\p{Bidi_Control}\p{Line_Separator}\p{Paragraph_Separator}]/gu;
+const JSON_STRING = /("(?:[^"\\]|\\.)*")/;
+const JSON_LENGTH_MAX = 2_000;
+
+export type Content = Node | string;
+
+/** `tag` may be followed by classes, as in `span.quiet`. */
+export function element(tag: string, ...children: Content[]): HTMLElement {
+  const [name, ...classes] = tag.split('.');
+  const created = document.createElement(name!);
+  if (classes.length > 0) created.className = classes.join(' ');
+  created.append(...children.map((child) => (typeof child === 'string' ? visible(child) : child)));
+  return created;
+}
+
+function visible(text: string): string {
+  return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+export function link(href: string, text: string): HTMLElement {
+  return Object.assign(element('a', element('bdi', text)), { href });
+}
+
+/** Each string is isolated, because Hebrew or Arabic in one would otherwise reorder the fields after it. */
+export function jsonElement(data: unknown): HTMLElement {
+  const json = String(JSON.stringify(data));
+  const parts = (json.length > JSON_LENGTH_MAX ? `${json.slice(0, JSON_LENGTH_MAX)}…` : json).split(JSON_STRING);
+  return element('code', ...parts.map((part) => element(part.startsWith('"') ? 'bdi' : 'span', part)));
+}
+
+/**
+ * A title that begins with `>` is that of numbers. A narrow screen has no head of the table, and shows the title in each cell of
+ * numbers. Without rows, the result is the text `whenEmpty`.
+ */
+export function table(titles: readonly string[], rows: readonly Content[][], whenEmpty = ''): HTMLElement {
+  if (rows.length === 0) return element('p.quiet', whenEmpty);
+  const cell = (tag: string, title: string, content: Content): HTMLElement => {
+    const created = element(tag, content);
+    if (title[0] === '>') created.dataset['label'] = title.slice(1);
+    return created;
+  };
+  const head = element('tr', ...titles.map((title) => cell('th', title, title.replace('>', ''))));
+  const body = rows.map((row) => element('tr', ...row.map((content, i) => cell('td', titles[i]!, content))));
+  return element('table', element('thead', head), element('tbody', ...body));
+}
+
+export function byId<T extends HTMLElement = HTMLElement>(id: string): T {
+  return document.getElementById(id) as T;
+}
+
+/** Changes only what differs, so that a refresh keeps the focus and the selection. The new content must have no listeners. */
+export function show(id: string, ...content: Content[]): void {
+  patchChildren(byId(id), element('div', ...content));
+}
+
+function patchChildren(shown: Node, wanted: Node): void {
+  const children = [...wanted.childNodes];
+  while (shown.childNodes.length > children.length) shown.lastChild!.remove();
+  for (const [i, child] of children.entries()) {
+    const old = shown.childNodes[i];
+    if (old === undefined) shown.appendChild(child);
+    else if (old.cloneNode().isEqualNode(child.cloneNode())) patchChildren(old, child);
+    else old.replaceWith(child);
+  }
+}
+
+export function formatNumber(n: number): string {
+  return n.toLocaleString('en', { maximumFractionDigits: n < 10 ? 1 : 0 });
+}
+
+export function formatClock(time: number): string {
+  return new Date(time).toLocaleTimeString('en-GB');
+}

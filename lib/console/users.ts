@@ -1,0 +1,90 @@
+/** The list of users, and the view of one. */
+import type { RevocationResult } from '../core/access/spread.js';
+import type { Explanation, UserInfo, UserList } from '../wire/inspection.js';
+import { formatAge, formatSize } from '../wire/units.js';
+import { call, get } from './api.js';
+import { countOf } from './cluster.js';
+import { element, formatNumber, show, table } from './text.js';
+import {
+  bindAction,
+  bindList,
+  bindToAddress,
+  channelLink,
+  incidentTable,
+  joined,
+  type OpenView,
+  showMissing,
+  userLink,
+} from './view.js';
+
+export const openUsers: OpenView = (query) => {
+  const { options, nextLink } = bindList('users', query);
+  bindToAddress('why', 'user', new URLSearchParams());
+  return async () => {
+    const list = await get<UserList>('users', options);
+    const rows = list.users.map(({ user, connections, backlog }) => {
+      return [
+        userLink(user),
+        formatNumber(connections),
+        element(backlog > 0 ? 'span.warn' : 'span', formatSize(backlog)),
+      ];
+    });
+    return () => {
+      show('list', table(['user', '>connections', '>backlog'], rows, 'No connected user matches.'));
+      show(
+        'count',
+        `${countOf(rows.length, 'user')} shown · ${countOf(list.anonymous, 'anonymous connection')} `,
+        nextLink(list.next),
+      );
+      show('problems', incidentTable(list.problems, 'No refusal, gap or unusual disconnect in the last hour.'));
+      showMissing(list);
+    };
+  };
+};
+
+export const openUser: OpenView = (query) => {
+  const [user, channel] = [query.get('name') ?? '', query.get('channel') ?? ''];
+  show('name', user);
+  bindToAddress('why', 'user', query);
+  bindActions(user);
+  return async () => {
+    const [info, why] = await Promise.all([
+      get<UserInfo>('users/', { user }),
+      channel === '' ? null : get<Explanation>('why', { user, channel }),
+    ]);
+    const rows = info.connections.map(({ transport, node, channels, ageMs, backlog }) => {
+      return [
+        element('span.short', transport),
+        element('code.short', node),
+        joined(channels.map(channelLink)),
+        formatAge(ageMs),
+        formatSize(backlog),
+      ];
+    });
+    const incidents = [...info.refusals, ...info.gaps, ...info.disconnects].sort((a, b) => b.time - a.time);
+    return () => {
+      show('verdict', why === null ? '' : element(`p.${why.reason === 'receiving' ? 'good' : 'warn'}`, why.message));
+      show('connections', table(['transport', 'node', 'channels', '>age', '>backlog'], rows, 'Not connected.'));
+      show('problems', incidentTable(incidents, 'None in the last hour.', false));
+      showMissing(info);
+    };
+  };
+};
+
+function bindActions(user: string): void {
+  const name = JSON.stringify(user);
+  const revoke = async (what: string, body: object): Promise<string> => {
+    const { nodes, missing } = await call<RevocationResult>('POST', what, JSON.stringify(body));
+    return `Done on ${countOf(nodes, 'node')}${missing > 0 ? `; ${missing} more did not confirm it` : ''}.`;
+  };
+  bindAction(
+    'kick',
+    (channel) => `Kick ${name} from ${JSON.stringify(channel)}? Tokens issued until now will no longer allow it.`,
+    (channel) => revoke('kick', { user, channel }),
+  );
+  bindAction(
+    'disconnect',
+    () => `End all connections of ${name}? The user may connect again.`,
+    () => revoke('disconnect', { user }),
+  );
+}
