@@ -4,6 +4,7 @@ import { crowd, followedUsers, users } from './cases/crowd.js';
 import { events } from './cases/events.js';
 import { burst, fanout } from './cases/fanout.js';
 import { compaction, eviction, smallChannels } from './cases/full-node.js';
+import { inspection } from './cases/inspection.js';
 import { clearedKeys, fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
 import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
@@ -42,4 +43,5 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   handover,
   joining,
   slowJoining,
+  inspection,
 ];
