@@ -28,7 +28,7 @@ import type { EventQueue } from './presence/event-queue.js';
 import type { PresenceResult } from './presence/types.js';
 import type { Session } from './session/session.js';
 import type { SessionRequest, SessionSink } from './session/types.js';
-import type { Reports, SurveyResult } from './surveys.js';
+import type { SurveyReports, SurveyResult } from './surveys.js';
 import { type AppendRequest, refusal, SLOT_MOVED } from './types.js';
 
 /** For this long after the start, publishes wait while this node looks for its cluster. */
@@ -370,7 +370,7 @@ export class Core {
   }
 
   /** Passes a question to the port `inspect` of all nodes but `skipped`. The answer names the nodes that it lacks. */
-  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<Reports>, now: number): void {
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
     this.slices.setTime(now);
     this.#parts.surveys.inspect(question, skipped, answer, now);
     this.#afterCall();

@@ -29,7 +29,7 @@ export interface SurveyParts extends ClusterParts {
   readonly lifecycle: { readonly hasJoined: boolean };
 }
 
-export interface Reports {
+export interface SurveyReports {
   readonly reports: readonly string[];
   readonly missing: ReadonlyMap<NodeId, 'silent' | 'not-upgraded'>;
 }
@@ -83,7 +83,7 @@ export class Surveys {
   }
 
   /** Collects what the port `inspect` of each node answers, except at the `skipped` nodes, and names those that do not answer. */
-  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<Reports>, now: number): void {
+  inspect(question: string, skipped: readonly NodeId[], answer: ResultCallback<SurveyReports>, now: number): void {
     const { lifecycle, directory, network } = this.#parts;
     if (!lifecycle.hasJoined) return answer({ ok: false, error: plainError('starting').toBody() });
     const reports: string[] = [];

@@ -1,5 +1,5 @@
 /** Answers one question of an operator for the whole cluster: asks all nodes, and adds up what they say. */
-import type { Reports } from '../../core/surveys.js';
+import type { SurveyReports } from '../../core/surveys.js';
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import {
@@ -124,7 +124,7 @@ export class Inspector {
   async #ask<T extends Topic>(topic: T, argument: ArgumentOf<T>): Promise<AnswerOf<T>[]> {
     const { core, now } = this.#context;
     const [question, skipped] = [JSON.stringify([topic, argument]), [...this.#missing.keys()]];
-    const { reports, missing } = await query<Reports>(this.#context, (done) =>
+    const { reports, missing } = await query<SurveyReports>(this.#context, (done) =>
       core.inspect(question, skipped, done, now()),
     );
     for (const [node, why] of missing) this.#missing.set(node, why);
