@@ -1,8 +1,9 @@
 /** Centrifugo's server API on real nodes, with halod's own clients as readers. */
 import test from 'ava';
+import { post as headOfPost, PipelinedHttp } from '../../bench/peers/wires/pipelined-http.js';
 import type { Node } from '../../lib/node/node.js';
 import { CLOSE } from '../../lib/wire/errors.js';
-import { call, post, startCluster, startNode, TestSocket } from '../node/running.js';
+import { call, post, startCluster, startNode, TestSocket, until } from '../node/running.js';
 
 const ON = { centrifugo: true };
 
@@ -149,4 +150,18 @@ test("channels, presence, unsubscribe and disconnect include halod's own clients
 
   await api(nodes[0], 'disconnect', { user: 'bob', disconnect: { code: 4501 } });
   for (const bob of bobs) t.is((await bob.waitForClose()).code, CLOSE.forbidden);
+});
+
+test('calls that are sent on one connection without waiting take effect in their order', async (t) => {
+  const [node] = (await startCluster(t, 3, ON)) as [Node];
+  const statuses: number[] = [];
+  const endpoint = { host: '127.0.0.1', port: Number(new URL(node.url).port) };
+  const http = new PipelinedHttp(endpoint, (_, status) => statuses.push(status), t.log);
+  for (let call = 0; call < 50; call++) {
+    const commands = [0, 1, 2].map((i) => ({ publish: { channel: 'a', data: 3 * call + i } }));
+    const body = JSON.stringify({ commands });
+    http.write(headOfPost('/api/batch', body) + body, [call]);
+  }
+  await until(() => statuses.length === 50, 'all answers');
+  t.deepEqual(await dataOf(node, 'a'), [...Array(150).keys()]);
 });

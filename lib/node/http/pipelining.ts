@@ -17,6 +17,14 @@ interface ParsedSocket {
 /** Replaces the parser's callback for a request. 2 is the result for an upgrade, after which Node parses no more of the input. */
 const stopParsing = (): number => 2;
 
+/** Takes the place of the limit on a connection of an app whose requests wait for each other, and so cost little meanwhile. */
+const APP_REQUESTS_MAX = 1_024;
+const appSockets = new WeakSet<Socket>();
+
+export function allowLongPipeline(socket: Socket): void {
+  appSockets.add(socket);
+}
+
 export class Pipelining {
   /** The number of requests that wait behind another one, by connection. */
   readonly #waiting = new WeakMap<Socket, number>();
@@ -28,7 +36,7 @@ export class Pipelining {
     const { socket } = response.req;
     const waiting = (this.#waiting.get(socket) ?? 0) + 1;
     this.#waiting.set(socket, waiting);
-    if (waiting > LIMITS.requestsUnanswered) {
+    if (waiting > (appSockets.has(socket) ? APP_REQUESTS_MAX : LIMITS.requestsUnanswered)) {
       refuse(socket);
       return false;
     }

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net';
 import { plainError } from '../../../wire/error-meanings.js';
 import { HalodError } from '../../../wire/errors.js';
 import { admitRequest } from '../../gate/requests.js';
+import { allowLongPipeline } from '../../http/pipelining.js';
 import { announcedBytes, credentialsFrom, readBody } from '../../http/request.js';
 import { sendJson } from '../../http/respond.js';
 import { keepWhileAnswering } from '../../http/sockets.js';
@@ -47,7 +48,9 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
       throw new HalodError('method-not-allowed', `${target.path} takes POST`);
     }
     const bearer = apiKeyOf(request, target.query);
-    if (context.authenticator.isApiKey(bearer)) keepWhileAnswering(keeper, response);
+    const hasKey = context.authenticator.isApiKey(bearer);
+    if (hasKey) keepWhileAnswering(keeper, response);
+    if (hasKey || context.authenticator.trustsEveryone) allowLongPipeline(request.socket);
     const answer = async (): Promise<void> => {
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
