@@ -18,7 +18,7 @@ import type { CommonOptions } from './request.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
-/** What people type for things that have another command, or none. */
+/** Advice for words that people may try as a command, although halod has none of that name. */
 const OTHER_WAYS = new Map([
   ['history', 'did you mean subscribe CHANNEL --after start?'],
   ['presence', 'ask a node with GET /v1/presence/CHANNEL'],
@@ -357,7 +357,7 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
     command.option(`--${spec.name}-file <FILE>`, 'the same from a file, with one secret per line');
 }
 
-/** The default, and the bounds of a number. */
+/** The note in the help that gives an option's default and, for a number, its bounds. */
 function defaultNote({ kind, default: value }: OptionSpec): string {
   const format = kind.type === 'bytes' ? formatBytes : kind.type === 'duration' ? formatDuration : String;
   const shown = value === '' || typeof value === 'object' ? '' : ` (${format(value as number)})`;
@@ -377,13 +377,13 @@ function givenFlags(command: Command): Map<string, unknown> {
   return flags;
 }
 
-/** `start` takes no arguments. */
+/** An unknown command arrives as an argument of the default command `start`, which takes none. */
 function rejectUnknownCommand(command: Command): void {
   const [word] = command.args;
   if (word !== undefined) throw unknownCommand(word);
 }
 
-/** Without this, the default command would complain about the options of the command that was meant. */
+/** Reports a misspelt command first. Otherwise the default command would complain about that command's options. */
 function checkCommandFirst(args: readonly string[]): void {
   const options = program.commands.flatMap((command) => command.options);
   for (let i = 0; i < args.length; i++) {

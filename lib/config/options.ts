@@ -50,7 +50,7 @@ export interface ChannelOptions {
   readonly historyBytes?: number | string;
   /** Seconds, or text such as `1h`. */
   readonly historyAge?: number | string;
-  /** Instead of `historyAge`, as in the options of the node. */
+  /** The same limit as `historyAge` in milliseconds, which is how the node's own option is named. */
   readonly historyAgeMs?: number;
   /** `historyBytes` and `historyAge` as a config file spells them. */
   readonly 'history-bytes'?: number | string;
@@ -96,7 +96,7 @@ export interface NodeOptions {
   readonly channels: ChannelPatterns;
   /** Maximum bytes of history that this node keeps for all channels, copies included. */
   readonly historyMemory: number;
-  /** Bytes of older history a second that a joining node gets from all others together. */
+  /** How fast a joining node gets the existing history, in bytes per second from all other nodes together. */
   readonly fillRate: number;
   readonly keys: number;
   /** Queues whose entries become messages. Give every node the same ones. */

@@ -60,7 +60,10 @@ interface Call {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly target: Target;
-  /** What follows the path of the route: a channel and, to delete one message, its id. Both are still percent-encoded. It is null if nothing can follow. */
+  /**
+   * What follows the path of the route, still percent-encoded: a channel and, to delete one message, its id. Null for a route that
+   * takes no channel in its path.
+   */
   readonly rest: string | null;
   /** What to charge for the call. Empty until the caller is known, and for apps. */
   quotas: readonly Quota[];
@@ -186,7 +189,7 @@ export class Router {
     if (pending === undefined) {
       pending = new PendingAnswers(socket);
       this.#pending.set(socket, pending);
-      // not on the response, which gets no event if the connection ends during an earlier response
+      // listen on the socket, because a response gets no event if the connection ends during an earlier one
       socket.once('close', () => backlog.delete(pending!));
     }
     pending.add(response);
@@ -266,7 +269,7 @@ export class Router {
     const { request, response } = call;
     const context = this.#context;
     const access = await this.#admit(call, announcedBytes(request));
-    // with `decisions`, `publish` asks the app about each channel
+    // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
     if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
       // `forbidden` if another token or a login could allow it
       const dependsOnUser = context.authenticator.requiresTokens || context.gate.authenticates;
@@ -308,7 +311,7 @@ export class Router {
     const access = await this.#admit(call, hasBody ? announcedBytes(request) : 0);
     const body = hasBody ? parseSubscriptions(await readBody(request, call.quotas), this.#context) : undefined;
     const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
-    // it counts as the number of requests that these channels would take without a body
+    // a long list of channels costs as much as the requests that would be needed to name them all in URLs
     for (const quota of call.quotas)
       quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
     await allowReading(access, channels, this.#context);
@@ -348,7 +351,7 @@ export class Router {
     const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
     if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
       throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
-    // as for a publish, the caller learns at once that too few nodes are up
+    // the error `copies` is not retried, so that the caller learns at once that too few nodes are up, as with a publish
     const { copies } = await deleteMessages(this.#context, channel, id, 'copies');
     this.#answer(call, () => JSON.stringify({ channel, id, copies }));
   }

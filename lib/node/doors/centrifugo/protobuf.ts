@@ -18,7 +18,7 @@ const FIELDS_MAX = 16_384;
 const mapEntries = new Map<FieldType, MessageSchema>();
 const fieldsByNumber = new WeakMap<MessageSchema, ReadonlyMap<number, readonly [string, SchemaField]>>();
 
-/** Of the frame that is being read. A field takes as little as two bytes, and far longer to read than these take to send. */
+/** How many more fields the current frame may have. A megabyte can hold half a million, which would block the event loop. */
 let fieldsLeft = 0;
 
 /** @throws HalodError `bad-request`, `too-large` */

@@ -18,7 +18,10 @@ const REPLY_BYTES_MAX = 128 * 1024;
 
 /** The connection of a subscription. */
 export interface SubscriptionOwner {
-  /** Reserves memory for a message that has to wait, or with a negative number frees it. Returns false if there is too little. */
+  /**
+   * Reserves memory for a message that has to wait, or with a negative number frees it. Returns false if that exceeds the limit.
+   * `isMissed`: the client has asked for the message by recovering.
+   */
   reserve(bytes: number, isMissed?: boolean): boolean;
   pushPublication(entry: Entry, offset: number | undefined): void;
   askToResubscribe(subscription: ChannelSubscription): void;
@@ -128,7 +131,7 @@ export class ChannelSubscription {
     this.#owner.pushPublication(entry, this.#offset);
   }
 
-  /** Of a message that is not kept. In subscriptions by the server, the JavaScript client would store a missing offset as 0. */
+  /** The offset of a message that is not kept. In subscriptions by the server, the JavaScript client would store a missing offset as 0. */
   get #noOffset(): number | undefined {
     return this.isByServer && this.#isRecoverable ? this.#offset : undefined;
   }

@@ -18,7 +18,7 @@ import { ChannelSubscription, type SubscriptionOwner } from './subscription.js';
 
 type Request = CommandOf<'subscribe'>;
 
-/** Of the messages that wait in all subscriptions of a client. The rest of its queue is for what has been sent. */
+/** Messages that wait in a client's subscriptions may take half of its queue, so that they fit when they are sent at once. */
 const HELD_BYTES_MAX = LIMITS.clientQueueBytesMax / 2;
 
 /** The client's connection. */
@@ -171,12 +171,15 @@ export class ClientSubscriptions implements SubscriptionOwner {
     if (this.#opening?.size === 0) this.#opening = null;
   }
 
-  /** For the connect reply. `admit` opens the session, at that position in this channel, which is the user's own. @throws HalodError */
-  async subscribeByServer(channel: string, request: Request, admit?: (after: After) => void): Promise<TakeResult> {
+  /**
+   * Starts a subscription for the connect reply. The first is that to the user's own channel, which begins with the session itself,
+   * when `admit` is called.
+   * @throws HalodError
+   */
+  async subscribeByServer(channel: string, request: Request, admit: (after: After) => void): Promise<TakeResult> {
     const after = await startOf(this.#host.context, channel, request);
     const subscription = this.#create(channel, request, true);
-    const subscribe = (at: After): void =>
-      this.#host.session === null ? admit?.(at) : this.#request(subscription, at);
+    const subscribe = (at: After): void => (this.#host.session === null ? admit(at) : this.#request(subscription, at));
     return start(subscription, after, request, subscribe).catch((error: unknown) => {
       this.#end(channel);
       throw error;
