@@ -68,7 +68,8 @@ export type ClientMessage =
   | { type: 'state'; channel: string; state: unknown }
   | { type: 'unsubscribe'; channel: string }
   /** `ref` is the client's number for the call, repeated in the answer. */
-  | { type: 'publish'; ref: number; messages: readonly PublishItem[] }
+  /** `author` is only for the transports over HTTP, where the login may change between requests. See the parameter `author`. */
+  | { type: 'publish'; ref: number; messages: readonly PublishItem[]; author?: string }
   | { type: 'history'; ref: number; channel: string; after?: After; before?: string; limit?: number }
   | { type: 'presence'; ref: number; channel: string }
   | { type: 'refresh'; token: string }

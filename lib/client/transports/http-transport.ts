@@ -75,7 +75,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
         return this.#deliverLater({ type: 'unsubscribed', channel: message.channel });
       case 'publish': {
         const body = `{"messages":${encodeItems(message.messages)}}`;
-        return this.#closeOnError(this.#call('published', message.ref, this.urlFor('/v1/publish', []), body));
+        const url = this.urlFor('/v1/publish', [['author', message.author]]);
+        return this.#closeOnError(this.#call('published', message.ref, url, body));
       }
       case 'history':
       case 'presence':

@@ -269,6 +269,8 @@ export class Router {
     const { request, response } = call;
     const context = this.#context;
     const access = await this.#admit(call, announcedBytes(request));
+    if ((call.target.query.get('author') ?? access.user) !== access.user)
+      throw new HalodError('unauthorized', 'the request has the login of another user than its author');
     // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
     if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
       // `forbidden` if another token or a login could allow it
