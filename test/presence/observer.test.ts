@@ -141,3 +141,27 @@ test('when a node joins and leaves under many users, each turn is about few chan
   t.deepEqual(events, []);
   t.true(namedMax <= 1_000, `${namedMax} channels in one turn`);
 });
+
+for (const change of ['joins', 'drains']) {
+  test(`each short visit ends with a disconnect, even if it comes just before its channel moves because a node ${change}`, (t) => {
+    const cluster = startCluster(2);
+    Object.assign(cluster, { delayMs: 20 });
+    const events = observe(cluster);
+    const [first, second] = cluster.nodes as [TestNode, TestNode];
+    if (change === 'drains') second.core.drain(cluster.now);
+    else cluster.start({ seeds: [0] }).core.observePresence((event) => events.push(describe(event)), cluster.now);
+    for (let i = 0; i < 400; i++) {
+      const { session } = cluster.connect(first, `u${i}`, { relay: true });
+      cluster.run(5);
+      session.onClosed(cluster.now);
+    }
+    cluster.run(15_000);
+    const online = new Set<string>();
+    for (const [type, user] of events.map((event) => event.split(' '))) {
+      if (type === 'connect') online.add(user!);
+      else online.delete(user!);
+    }
+    t.true(events.length > 100);
+    t.deepEqual([...online], []);
+  });
+}

@@ -11,7 +11,7 @@ import { PRESENCE_TIMES } from './times.js';
 export type Told = Extract<PresenceMessage, { type: 'told' }>;
 
 /** Stops the events of the slot, and returns what the app knows of it. */
-type GiveUp = (slot: Slot, lostAt: number) => Told;
+type GiveUp = (slot: Slot, lostAt: number, prepared: NodeId | undefined) => Told;
 
 interface Loss {
   readonly at: number;
@@ -49,7 +49,7 @@ export class LostSlots {
     const loss = this.#toGiveUp.get(slot);
     if (loss === undefined) return 0;
     this.#toGiveUp.delete(slot);
-    const told = this.#giveUp(slot, loss.at);
+    const told = this.#giveUp(slot, loss.at, loss.prepared);
     this.#passOn(told, loss.prepared);
     return COST.check + COST.update * told.channels.length;
   }

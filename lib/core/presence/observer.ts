@@ -65,7 +65,7 @@ export class PresenceObserver {
 
   constructor(parts: ObserverParts, now: number) {
     this.#parts = parts;
-    this.#lost = new LostSlots(parts, (slot, at) => this.#giveUp(slot, at));
+    this.#lost = new LostSlots(parts, (...loss) => this.#giveUp(...loss));
     this.#snapshotAt = now + PRESENCE_TIMES.snapshotMs;
   }
 
@@ -211,9 +211,12 @@ export class PresenceObserver {
   }
 
   /** Drops the queued events of a lost slot, and returns what the app knows of it, for the new owner. */
-  #giveUp(slot: Slot, lostAt: number): Told {
+  #giveUp(slot: Slot, lostAt: number, prepared: NodeId | undefined): Told {
     const channels = [...this.#channelsOf(slot)].map((observed) => {
       const unconfirmed = this.#doubtsForNextOwner(observed);
+      // a channel may be so new that the follower has not got its roster, and would never notice that these users have left
+      if (prepared !== undefined && !this.#parts.rosters.wasWatchedBy(observed.channel, prepared))
+        unconfirmed.push(...observed.subjects);
       for (const user of unconfirmed) this.#doubt(observed, { user });
       for (const queue of this.#queues) queue.dropChannel(observed.channel);
       observed.followedUntil = lostAt + PRESENCE_TIMES.leaseMs;

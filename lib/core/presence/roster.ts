@@ -119,6 +119,10 @@ export class Roster {
     for (const [node, until] of this.#watchers) if (now >= until) this.#watchers.delete(node);
   }
 
+  hasWatcher(node: NodeId): boolean {
+    return this.#watchers.has(node);
+  }
+
   onUnwatch(node: NodeId): void {
     this.#watchers.delete(node);
   }

@@ -55,6 +55,11 @@ export class Rosters {
     return this.#find(channel)?.isReported(subject) ?? false;
   }
 
+  /** Whether the node gets the channel's roster, or did until this node lost the slot. */
+  wasWatchedBy(channel: string, node: NodeId): boolean {
+    return this.#rosters.get(channel)?.hasWatcher(node) ?? false;
+  }
+
   presenceOf(channel: string, user: string, now: number): UserPresence {
     let roster = this.#find(channel);
     if (roster === undefined) {
