@@ -24,8 +24,10 @@ export type {
 export type { CloseOptions, NodeEvents } from './node/events.js';
 export type { Node } from './node/node.js';
 export type { GapReason, PublishedResult, WireMessage } from './wire/client.js';
+export type { Consumer } from './wire/consumer.js';
 export { EXPLAINED_ERRORS as ERRORS } from './wire/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from './wire/errors.js';
+export type { ConsumeOptions, GroupChannels, GroupGap } from './wire/groups.js';
 export type {
   ChannelInfo,
   ChannelList,

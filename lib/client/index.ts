@@ -2,7 +2,7 @@
 import { Client } from './client.js';
 import { NODE } from './node-platform.js';
 import type { ClientOptions, PublisherOptions } from './options.js';
-import { Publisher } from './publisher.js';
+import { ServerPublisher } from './server-publisher.js';
 
 /**
  * Connects to a cluster through any of its nodes. Returns the client at once, whose `state` events report the progress. `T` is
@@ -12,9 +12,12 @@ export function connect<T = unknown>(urls: string | readonly string[], options?:
   return new Client<T>(NODE, urls, options);
 }
 
-/** A client for app servers. It only publishes, and is optimised for many messages. */
-export function publisher(urls: string | readonly string[], options?: PublisherOptions): Publisher {
-  return new Publisher(NODE, urls, options);
+/** A client for app servers. It publishes, optimised for many messages, and works for groups. */
+export function publisher(urls: string | readonly string[], options?: PublisherOptions): ServerPublisher {
+  return new ServerPublisher(urls, options);
 }
 
+export type { Consumer } from '../wire/consumer.js';
+export type { ConsumeOptions, GroupChannels, GroupGap } from '../wire/groups.js';
 export * from './browser.js';
+export type { ServerPublisher as Publisher };

@@ -13,6 +13,7 @@ import type { Revoker } from './auth/revoker.js';
 import type { Boundary } from './boundary.js';
 import type { ClientMistakes } from './client-mistakes.js';
 import type { DirectUrls } from './direct-urls.js';
+import type { GroupDesk } from './groups/group-desk.js';
 import type { Trend } from './inspection/trend.js';
 import type { UserLog } from './inspection/user-log.js';
 import type { Quotas } from './limits/quotas.js';
@@ -40,6 +41,7 @@ export interface NodeContext {
   readonly mistakes: ClientMistakes;
   readonly userLog: UserLog;
   readonly trend: Trend;
+  readonly groups: GroupDesk;
   /** Null unless the node is in an app's server, and the app has left the option `relay` to it. */
   readonly directUrls: DirectUrls | null;
   readonly random: Random;

@@ -241,7 +241,7 @@ export class Node extends AppCalls {
     // a lone node has no peer to hand over to, and only answers the publishes that have arrived
     if (drain && state === 'serving') {
       this.#closingSince ??= performance.now();
-      await this.#listeners.finishRequests();
+      await Promise.all([this.groupDesk.leave(), this.#listeners.finishRequests()]);
     }
     return this.#stop();
   }
@@ -388,6 +388,7 @@ export class Node extends AppCalls {
       backlog: new ClientBacklogs(this.options.clientMemory, this.stats),
       pinger: this.#pinger,
       trend: this.#trend,
+      groups: this.groupDesk,
       boundary: this.#boundary,
       now: () => this.#scheduler.now(),
       requestFlush: () => this.#scheduler.requestFlush(),
@@ -430,6 +431,10 @@ export class Node extends AppCalls {
   async #drainNow(): Promise<void> {
     if (this.state === 'starting') return this.#stop();
     this.#closingSince ??= performance.now();
+    // workers in this process can only acknowledge while the node is a member
+    const finishing = this.groupDesk.leave();
+    if (finishing !== undefined) await finishing;
+    if (this.#stopping !== null) return this.#stopping;
     const left = whenLeft(this, this.options.drainTimeoutMs + DRAIN_GRACE_MS);
     this.#listeners.closeAfterAnswers();
     this.#core.drain(this.#scheduler.now());
@@ -447,6 +452,7 @@ export class Node extends AppCalls {
 
   async #stopNow(): Promise<void> {
     this.#sources?.stop();
+    this.groupDesk.stop();
     this.#trend.stop();
     this.#stopOnFailure(() => (this.#core as Core | undefined)?.stop());
     this.#pinger.shutDown();

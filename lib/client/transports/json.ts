@@ -42,7 +42,7 @@ interface Encoded {
 }
 
 /** Decodes data that was sent as base64. Returns the same object if there is nothing to decode. */
-function decodeData<T extends WireMessage>(message: T): T {
+export function decodeData<T extends WireMessage>(message: T): T {
   if ((message as Encoded).encoding !== 'base64') return message;
   const { encoding: _, ...rest } = message as T & Encoded;
   return { ...rest, data: decodeBase64(message.data as string) } as unknown as T;

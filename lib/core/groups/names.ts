@@ -1,10 +1,8 @@
 /** The channels that belong to a group of workers. */
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
-import { SOURCE_PREFIX } from '../session/grants.js';
 
-/** Begins the channels whose keys are the settings and the progress of groups. Like those of sources, they are only for nodes. */
-export const GROUP_PREFIX = `${SOURCE_PREFIX}group:`;
+export { GROUP_PREFIX } from '../../wire/groups.js';
 
 /** Messages that keep failing are published to this channel, which apps can read. */
 export function setAsideChannelOf(group: string): string {

@@ -8,7 +8,9 @@ import type { Core } from '../../core/node.js';
 import { historyPlace, parseAfter, startWithLast } from '../../wire/after.js';
 import type { PublishedResult, PublishOutcome, WireMessage } from '../../wire/client.js';
 import { checkMessageCount, wireMessageOf } from '../../wire/codec-client.js';
+import type { Consumer } from '../../wire/consumer.js';
 import { HalodError } from '../../wire/errors.js';
+import type { ConsumeOptions, GroupChannels, WorkHandler } from '../../wire/groups.js';
 import type {
   ChannelInfo,
   ChannelList,
@@ -25,6 +27,7 @@ import type { History, HistoryOptions, Presence, StartOptions } from '../../wire
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
+import { GroupDesk } from '../groups/group-desk.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
 import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
@@ -35,6 +38,7 @@ import { createWritable, type WritableOptions } from './writable.js';
 const START_WAIT_MS = 10_000;
 
 export abstract class AppCalls extends EventEmitter<NodeEvents> {
+  protected readonly groupDesk = new GroupDesk(() => this.context);
   readonly #subscriptions = new Set<AppSubscription>();
   /** Resolves once the node serves. */
   #served: Promise<void>;
@@ -202,6 +206,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     this.#subscriptions.add(subscription);
     if (this.#hasServed) subscription.attach();
     return subscription;
+  }
+
+  /** Creates the group if it does not exist, and works for it until the worker or the node is closed. `D` is the type of the data. */
+  consume<D = unknown>(
+    name: string,
+    reads: GroupChannels,
+    handler: WorkHandler<D>,
+    options: ConsumeOptions = {},
+  ): Consumer {
+    return this.groupDesk.consume(name, reads, handler, options, () => this.#ready);
   }
 
   /** The channels of the whole cluster: a page by name, or those with the highest figure. @throws HalodError */

@@ -9,7 +9,7 @@ export interface Schema {
 }
 
 export interface CallSpec {
-  readonly method: 'GET' | 'POST' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
   readonly path: string;
   readonly summary: string;
   readonly query?: readonly QueryName[];
@@ -127,6 +127,20 @@ const REVOKED = object({ nodes: COUNT, missing: COUNT });
 // `id` is null if all messages were deleted
 const DELETED = object({ channel: TEXT, id: { type: ['string', 'null'] }, copies: COUNT });
 const NUMBER: Schema = { type: 'number' };
+const GROUP_READS = { 'match?': QUERY.match, 'channels?': { ...list(TEXT), description: 'instead of match' } };
+const LEASE: Schema = {
+  ...NUMBER,
+  description: 'seconds after which messages that are not acknowledged go to another worker',
+};
+const GROUP = object({
+  name: TEXT,
+  ...GROUP_READS,
+  lease: LEASE,
+  node: TEXT,
+  lag: { ...COUNT, description: 'messages that are not acknowledged' },
+  leased: { ...COUNT, description: 'messages that workers have now' },
+  setAside: { ...COUNT, description: 'messages that kept failing, and were published to #failed:NAME' },
+});
 const NEXT: Schema = { type: ['string', 'null'], description: 'the `after` for the next page' };
 const MISSING = list(object({ node: TEXT, why: { ...TEXT, description: 'silent or not-upgraded' } }));
 const CHANNEL_FIGURES = { channel: TEXT, readers: COUNT, rate: NUMBER, messages: COUNT, bytes: COUNT, keys: COUNT };
@@ -300,6 +314,49 @@ const CALLS_BY_PATH = {
         }),
       ),
     }),
+  },
+  groups: {
+    method: 'GET',
+    path: '/v1/groups',
+    summary: 'list the groups of workers',
+    answer: object({ groups: list(GROUP) }),
+  },
+  putGroup: {
+    method: 'PUT',
+    path: '/v1/groups/{name}',
+    summary: 'create a group of workers, which begins now',
+    body: object({ ...GROUP_READS, 'lease?': LEASE }),
+    answer: GROUP,
+  },
+  groupInfo: { method: 'GET', path: '/v1/groups/{name}', summary: 'see a group and its lag', answer: GROUP },
+  nextOfGroup: {
+    method: 'POST',
+    path: '/v1/groups/{name}/next',
+    summary: 'lease the next messages of a group',
+    body: object({ 'limit?': QUERY.limit, 'wait?': { ...NUMBER, description: QUERY.wait.description } }),
+    answer: object({
+      messages: list(MESSAGE),
+      'gaps?': list(object({ channel: { type: ['string', 'null'] }, reason: TEXT })),
+      receipt: TEXT,
+      lease: LEASE,
+    }),
+  },
+  ackOfGroup: {
+    method: 'POST',
+    path: '/v1/groups/{name}/ack',
+    summary: 'acknowledge the messages of a receipt; those that are not done are handed out again',
+    body: object({
+      receipt: TEXT,
+      'done?': { ...list(COUNT), description: 'indexes into messages; by default all that have not failed' },
+      'failed?': { ...list(COUNT), description: 'indexes into messages' },
+    }),
+    answer: object({}),
+  },
+  deleteGroup: {
+    method: 'DELETE',
+    path: '/v1/groups/{name}',
+    summary: 'delete a group',
+    answer: object({ name: TEXT }),
   },
   channels: {
     method: 'GET',

@@ -24,6 +24,7 @@ import type { WebSocketDoor } from '../transports/websocket.js';
 import { sendBackup } from './backup.js';
 import { CALLS, type CallName, type CallSpec, COMMON_QUERY } from './calls.js';
 import { StaticFiles } from './files.js';
+import { callGroups } from './group-calls.js';
 import { describeNode, describeUser } from './hello.js';
 import { INSPECTION_CALLS, type InspectionCall } from './inspection-calls.js';
 import { Metrics } from './metrics.js';
@@ -105,6 +106,7 @@ export class Router {
     this.#metrics = new Metrics(context);
     this.files = new StaticFiles(context.options, scope === 'all');
     const remove: Handler = (call) => this.#delete(call);
+    const group: Handler = (call) => this.#group(call);
     const handlers: Readonly<Record<CallName, Handler>> = {
       publish: (call) => this.#publish(call),
       subscribe: (call) => this.#subscribe(call),
@@ -125,6 +127,12 @@ export class Router {
       user: (call) => this.#user(call),
       cluster: (call) => this.#cluster(call),
       sources: (call) => this.#sources(call),
+      groups: group,
+      groupInfo: group,
+      putGroup: group,
+      deleteGroup: group,
+      nextOfGroup: group,
+      ackOfGroup: group,
       channels: (call) => this.#inspect(call, INSPECTION_CALLS.channels),
       channelInfo: (call) => this.#inspect(call, INSPECTION_CALLS.channelInfo),
       users: (call) => this.#inspect(call, INSPECTION_CALLS.users),
@@ -390,6 +398,11 @@ export class Router {
   async #inspect(call: Call, ask: InspectionCall): Promise<void> {
     this.#context.authenticator.requireApp(await this.#admit(call));
     sendJson(call.response, 200, JSON.stringify(await ask(new Inspector(this.#context), call.target.query, call.rest)));
+  }
+
+  async #group(call: Call): Promise<void> {
+    this.#context.authenticator.requireApp(await this.#admit(call));
+    sendJson(call.response, 200, await callGroups(this.#context.groups, call.rest, call.response));
   }
 
   async #backup(call: Call): Promise<void> {

@@ -1,0 +1,87 @@
+/** The publisher in Node, Bun and Deno, which can also work for a group. Pages do not load this. */
+import type { WireMessage } from '../wire/client.js';
+import { Consumer, type GroupLink } from '../wire/consumer.js';
+import { type ErrorBody, HalodError } from '../wire/errors.js';
+import {
+  type ConsumeOptions,
+  GROUP_PREFIX,
+  type GroupBatch,
+  type GroupChannels,
+  type WorkHandler,
+} from '../wire/groups.js';
+import { TIMEOUTS } from '../wire/timeouts.js';
+import { NODE } from './node-platform.js';
+import { checkUrls, type PublisherOptions } from './options.js';
+import { Publisher } from './publisher.js';
+import { decodeData } from './transports/json.js';
+
+export class ServerPublisher extends Publisher {
+  readonly #urls: readonly string[];
+  readonly #headers: Record<string, string>;
+  readonly #consumers = new Set<Consumer>();
+  /** Each failed call moves on to the next address. */
+  #failures = 0;
+
+  constructor(urls: string | readonly string[], options: PublisherOptions = {}) {
+    super(NODE, urls, options);
+    this.#urls = checkUrls(urls);
+    const { apiKey } = options;
+    this.#headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
+  }
+
+  /** Creates the group if it does not exist, and works for it until `close`. It needs the API key. `D` is the type of the data. */
+  consume<D = unknown>(
+    name: string,
+    reads: GroupChannels,
+    handler: WorkHandler<D>,
+    options: ConsumeOptions = {},
+  ): Consumer {
+    const link: GroupLink = {
+      put: (settings) => this.#call(name, '', settings),
+      ack: (request) => this.#call(name, '/ack', request),
+      next: async (request, signal) => {
+        const batch = (await this.#call(name, '/next', request, 1_000 * request.wait, signal)) as GroupBatch;
+        return { ...batch, messages: batch.messages.map(decodeData<WireMessage>) };
+      },
+    };
+    return new Consumer(name, link, reads, handler, options, this.#consumers);
+  }
+
+  /** Closes its workers first. Unanswered publishes end with an error, so await them before. */
+  override async close(): Promise<void> {
+    if (this.#consumers.size > 0) await Promise.all([...this.#consumers].map((consumer) => consumer.close()));
+    await super.close();
+  }
+
+  /** It begins with the group's owner, which saves a hop. */
+  async #call(name: string, path: string, fields: object, waitMs = 0, signal?: AbortSignal): Promise<unknown> {
+    const failures = this.#failures;
+    const urls = [this.ownerOf(GROUP_PREFIX + name) ?? [], this.#urls].flat();
+    const url = urls[failures % urls.length]!;
+    // not `AbortSignal.any`, which in Node 20 leaks with a signal that lives long
+    const abort = new AbortController();
+    const end = (): void => abort.abort();
+    const timer = setTimeout(end, waitMs + TIMEOUTS.silenceMs);
+    signal?.addEventListener('abort', end);
+    try {
+      signal?.throwIfAborted();
+      const request = { method: path ? 'POST' : 'PUT', headers: this.#headers, body: JSON.stringify(fields) };
+      const response = await fetch(`${url}/v1/groups/${encodeURIComponent(name)}${path}`, {
+        ...request,
+        signal: abort.signal,
+      });
+      const answer = (await response.json()) as { error?: ErrorBody };
+      if (response.ok) return answer;
+      const { code, message } = answer.error ?? {};
+      throw code && message ? new HalodError(code, message) : new Error(`status ${response.status}`);
+    } catch (error) {
+      this.#failures = failures + 1;
+      if (error instanceof HalodError) throw error;
+      const { message } = ((error as Error).cause ?? error) as Error;
+      throw new HalodError('unavailable', `no node answers at ${url}: ${message}`);
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', end);
+    }
+  }
+}

@@ -1,0 +1,68 @@
+/** Checks what callers say about groups, and turns it into the terms of the core. All functions throw a HalodError. */
+import type { Acknowledgement, WorkBatch } from '../../core/groups/calls.js';
+import type { GroupSettings } from '../../core/groups/storage.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkNames } from '../../wire/nearest.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+
+const LEASE_S = { usual: 30, min: 1, max: 3_600 } as const;
+const USUAL_LIMIT = 100;
+/** The core's receipt, the number of items, and if there are gaps a bit for each item that is one. */
+const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
+
+export function settingsFrom(fields: object): GroupSettings {
+  const { match, channels, lease = LEASE_S.usual } = known(fields, ['match', 'channels', 'lease']);
+  const names = match === undefined ? channels : channels === undefined && [match];
+  if (!Array.isArray(names) || names.some((name) => typeof name !== 'string'))
+    refuse('a group reads either match, a pattern such as "order:*", or channels, a list of names');
+  if (typeof lease !== 'number' || !(lease >= LEASE_S.min && lease <= LEASE_S.max))
+    refuse(`lease must be a number of seconds from ${LEASE_S.min} to ${LEASE_S.max}`);
+  const choice = { names: [...new Set<string>(names)], isLiteral: match === undefined };
+  return { choice, leaseMs: Math.round(1_000 * lease) };
+}
+
+/** The core lowers both to their maximums. */
+export function nextFrom(fields: object): { limit: number; waitMs: number } {
+  const { limit = USUAL_LIMIT, wait = TIMEOUTS.pollWaitMs / 1_000 } = known(fields, ['limit', 'wait']);
+  if (typeof limit !== 'number' || !Number.isInteger(limit) || limit < 1)
+    refuse('limit must be a whole number above 0');
+  if (typeof wait !== 'number' || wait < 0) refuse('wait must be a number of seconds, 0 or more');
+  return { limit, waitMs: Math.round(1_000 * wait) };
+}
+
+/** Workers count only messages, and the core also gaps. The receipt says where those are, so that any node can convert. */
+export function receiptOf({ receipt, items }: WorkBatch): string {
+  const gaps = items.reduce((bits, { gap }, i) => (gap === undefined ? bits : bits | (1n << BigInt(i))), 0n);
+  return `${receipt}.${items.length}${gaps === 0n ? '' : `.${gaps.toString(16)}`}`;
+}
+
+export function acknowledgementFrom(fields: object): Acknowledgement {
+  const { receipt: text, done, failed = [] } = known(fields, ['receipt', 'done', 'failed']);
+  const [, receipt, count, hex = '0'] = (typeof text === 'string' && RECEIPT.exec(text)) || [];
+  if (receipt === undefined || Number(count) > LIMITS.patternPageMax)
+    refuse('pass the receipt that came with the messages');
+  const bits = BigInt(`0x${hex}`);
+  const [messages, gaps] = [[] as number[], [] as number[]];
+  for (let i = 0; i < Number(count); i++) (bits !== 0n && (bits >> BigInt(i)) & 1n ? gaps : messages).push(i);
+  const itemsOf = (name: string, indexes: unknown): number[] => {
+    if (!Array.isArray(indexes) || !indexes.every((i) => Number.isInteger(i) && i in messages))
+      refuse(`${name} must be a list of indexes into the ${messages.length} messages of the receipt, beginning at 0`);
+    return [...new Set<number>(indexes)].map((i) => messages[i]!);
+  };
+  return {
+    receipt,
+    done: done === undefined ? done : [...gaps, ...itemsOf('done', done)],
+    failed: itemsOf('failed', failed),
+  };
+}
+
+/** A misspelt `failed` would acknowledge all messages, so unknown fields are refused. */
+function known<Name extends string>(fields: object, names: readonly Name[]): Partial<Record<Name, unknown>> {
+  checkNames('field', Object.keys(fields), names);
+  return fields;
+}
+
+function refuse(message: string): never {
+  throw new HalodError('bad-request', message);
+}
