@@ -1,20 +1,17 @@
 /** What this node knows of users: their connections, and what has lately gone wrong for them. */
 import { whyRefused } from '../../core/access/refusal-reason.js';
-import type { ClientAccess } from '../../core/access/revocations.js';
 import type { Core } from '../../core/node.js';
 import type { Session } from '../../core/session/session.js';
 import { COST } from '../../core/slices.js';
 import type { ConnectionInfo, UserFigures, UserIncident } from '../../wire/inspection.js';
 import { ClientConnection } from '../gate/connection.js';
 import { Ranking, type RankQuestion, type Scan } from './ranking.js';
-import type { LoggedEvent, UserLog } from './user-log.js';
+import { isProblem, type LoggedEvent, type UserLog } from './user-log.js';
 
 export const PROBLEMS_MAX = 20;
 /** An answer describes no more connections of a user on one node, and no more channels in all of them. */
 const CONNECTIONS_MAX = 1_000;
 const CHANNELS_MAX = 10_000;
-/** Disconnects that are no sign of trouble. */
-const USUAL_ENDS = ['closed', 'draining'];
 
 /** How a connection stands with one channel. `refusal`: why it may not read it. */
 export interface Standing extends ConnectionInfo {
@@ -78,15 +75,14 @@ export class LocalUsers {
     const poll = this.#log.pollOf(user);
     if (poll !== undefined && !connections.some(({ transport }) => transport === 'poll')) {
       const { channels } = poll;
-      const refusal = this.#refusalOf(poll, channel);
-      const standing = { isSubscribed: refusal === null && channels.includes(channel), isCatchingUp: false, refusal };
+      const standing = { isSubscribed: channels.includes(channel), isCatchingUp: false, refusal: null };
       connections.push({ node, transport: 'poll', ageMs: Date.now() - poll.time, channels, backlog: 0, ...standing });
     }
     return { connections, events: this.#withNode(this.#log.eventsOf(user)) };
   }
 
   /** Where the app decides, a channel that it has not been asked about is not refused yet. */
-  #refusalOf(client: ClientAccess, channel: string): string | null {
+  #refusalOf(client: Session, channel: string): string | null {
     const { decisions } = client.grants;
     if (channel === '' || (decisions !== undefined && decisions.allowedAt('subscribe', channel) === undefined))
       return null;
@@ -121,10 +117,6 @@ export class LocalUsers {
 
 export function newest<Event extends LoggedEvent>(events: readonly Event[], count: number): Event[] {
   return events.toSorted((a, b) => b.time - a.time).slice(0, count);
-}
-
-export function isProblem({ type, code }: LoggedEvent): boolean {
-  return type !== 'disconnect' || !USUAL_ENDS.includes(code);
 }
 
 function isClient({ isHidden, state }: Session): boolean {

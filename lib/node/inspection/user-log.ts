@@ -1,6 +1,5 @@
 /** What a node remembers of its users for a while, in bounded memory, so that an operator can ask after they have gone. */
 
-import type { Session } from '../../core/session/session.js';
 import type { ServerMessage } from '../../wire/client.js';
 import { CLOSE, type ErrorBody } from '../../wire/errors.js';
 import type { UserIncident } from '../../wire/inspection.js';
@@ -63,7 +62,8 @@ class RecentByUser<T> {
   }
 }
 
-export interface AnsweredPoll extends Pick<Session, 'user' | 'grants' | 'firstConnectedAt'> {
+interface AnsweredPoll {
+  readonly user: string;
   readonly channels: readonly string[];
   readonly time: number;
 }
@@ -73,6 +73,8 @@ export class UserLog {
     refusal: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     gap: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     disconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+    // apart, because there are so many that they would push out the other disconnects
+    usualEnd: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
 
@@ -118,8 +120,8 @@ export class UserLog {
       for (const result of message.results) if ('error' in result) this.onRefusal(user, 'publish', '', result.error);
   }
 
-  onPollAnswered(poll: AnsweredPoll): void {
-    if (poll.user !== '') this.#polls.set(poll.user, poll, ({ channels }) => channels.length);
+  onPollAnswered(user: string, channels: readonly string[]): void {
+    if (user !== '') this.#polls.set(user, { user, channels, time: Date.now() }, (poll) => poll.channels.length);
   }
 
   eventsOf(user: string): LoggedEvent[] {
@@ -144,7 +146,7 @@ export class UserLog {
   }
 
   #add(event: Omit<LoggedEvent, 'time' | 'count'>): void {
-    const byUser = this.#events[event.type];
+    const byUser = this.#events[isProblem(event) ? event.type : 'usualEnd'];
     const events = byUser.get(event.user) ?? [];
     const same = events.find(({ channel, message, code }) => {
       return channel === event.channel && code === event.code && message === event.message;
@@ -163,6 +165,11 @@ function claimedUser(token: string, user: string): string {
   } catch {
     return '';
   }
+}
+
+/** False for the disconnects that are no sign of trouble. */
+export function isProblem({ type, code }: Pick<LoggedEvent, 'type' | 'code'>): boolean {
+  return type !== 'disconnect' || (code !== 'closed' && code !== 'draining');
 }
 
 function isRecent({ time }: LoggedEvent): boolean {

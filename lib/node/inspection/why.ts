@@ -3,7 +3,8 @@ import { KICKED } from '../../core/access/refusal-reason.js';
 import type { ChannelInfo, ClusterWide, Explanation, UserIncident } from '../../wire/inspection.js';
 import { LIMITS } from '../../wire/limits.js';
 import { formatAge, formatSize } from '../../wire/units.js';
-import { isProblem, type Standing } from './local-users.js';
+import type { Standing } from './local-users.js';
+import { isProblem } from './user-log.js';
 
 interface Facts extends ClusterWide {
   readonly user: string;

@@ -55,14 +55,7 @@ export function poll(request: HttpPollRequest, context: NodeContext, disconnecte
           stats.deliveries += longPoll.messages.length;
           for (const { channel, reason } of longPoll.gaps) userLog.onGap(user, channel, reason);
           if (error !== null) userLog.onDisconnect(user, error.code, error.message);
-          else if (!disconnected.aborted)
-            userLog.onPollAnswered({
-              user,
-              grants,
-              firstConnectedAt,
-              channels: rest.positions.channels,
-              time: Date.now(),
-            });
+          else if (!disconnected.aborted) userLog.onPollAnswered(user, rest.positions.channels);
           // later, because `release` calls the core, which may still be running
           const answer = (): void => {
             stats.polls--;
