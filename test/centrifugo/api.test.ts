@@ -25,7 +25,7 @@ async function reader(t: Parameters<typeof startNode>[0], node: Node, user: stri
   return socket;
 }
 
-test('data is stored as it was written, or as bytes, in each form of the API', async (t) => {
+test.serial('data is stored as it was written, or as bytes, in each form of the API', async (t) => {
   const node = await startNode(t, ON);
   const params = '{"channel":"a","data":{"id":12345678901234567890}}';
   await api(node, 'publish', params);
@@ -39,18 +39,21 @@ test('data is stored as it was written, or as bytes, in each form of the API', a
   t.deepEqual([...((await dataOf(node, 'b'))[0] as Uint8Array)], [255, 0]);
 });
 
-test('an idempotency key of any length makes one message, with one offset, whichever node gets it', async (t) => {
-  const nodes = await startCluster(t, 3, ON);
-  for (const key of ['order-1', 'ü\n'.repeat(500)]) {
-    const request = { channel: 'a', data: key.length, idempotency_key: key };
-    const answers = await Promise.all(nodes.map((node) => api(node, 'publish', request)));
-    t.true(answers[0].result.offset > 0);
-    for (const answer of answers) t.deepEqual(answer, answers[0]);
-  }
-  t.deepEqual(await dataOf(nodes[0]!, 'a'), [7, 1_000]);
-});
+test.serial(
+  'an idempotency key of any length makes one message, with one offset, whichever node gets it',
+  async (t) => {
+    const nodes = await startCluster(t, 3, ON);
+    for (const key of ['order-1', 'ü\n'.repeat(500)]) {
+      const request = { channel: 'a', data: key.length, idempotency_key: key };
+      const answers = await Promise.all(nodes.map((node) => api(node, 'publish', request)));
+      t.true(answers[0].result.offset > 0);
+      for (const answer of answers) t.deepEqual(answer, answers[0]);
+    }
+    t.deepEqual(await dataOf(nodes[0]!, 'a'), [7, 1_000]);
+  },
+);
 
-test('a batch keeps its order, and each command has its own result or error', async (t) => {
+test.serial('a batch keeps its order, and each command has its own result or error', async (t) => {
   const [node] = (await startCluster(t, 3, ON)) as [Node];
   const numbers = Array.from({ length: 50 }, (_, i) => i);
   const publishes = numbers.flatMap((data) => ['a', 'b'].map((channel) => ({ publish: { channel, data } })));
@@ -71,7 +74,7 @@ test('a batch keeps its order, and each command has its own result or error', as
   t.deepEqual(await dataOf(node, 'b'), numbers);
 });
 
-test("a broadcast may name more channels than a request to halod's own API", async (t) => {
+test.serial("a broadcast may name more channels than a request to halod's own API", async (t) => {
   const node = await startNode(t, ON);
   const channels = ['', ...Array.from({ length: 2_500 }, (_, i) => `room:${i}`)];
   const { responses } = (await api(node, 'broadcast', { channels, data: 1 })).result;
@@ -80,7 +83,7 @@ test("a broadcast may name more channels than a request to halod's own API", asy
   t.deepEqual(await dataOf(node, 'room:2499'), [1]);
 });
 
-test('a message that skips history reaches readers, and is not stored', async (t) => {
+test.serial('a message that skips history reaches readers, and is not stored', async (t) => {
   const node = await startNode(t, ON);
   const bob = await reader(t, node, 'bob', 'a');
   t.deepEqual(await api(node, 'publish', { channel: 'a', data: 1, skip_history: true }), { result: {} });
@@ -88,7 +91,7 @@ test('a message that skips history reaches readers, and is not stored', async (t
   t.deepEqual(await dataOf(node, 'a'), []);
 });
 
-test('a command that is not valid, or asks for what is left out, has an error and no effect', async (t) => {
+test.serial('a command that is not valid, or asks for what is left out, has an error and no effect', async (t) => {
   const node = await startNode(t, { ...ON, channels: { plain: { history: 0 } } });
   const message = { channel: 'a', data: 1 };
   const cases: [code: number, method: string, params: object][] = [
@@ -118,16 +121,19 @@ test('a command that is not valid, or asks for what is left out, has an error an
   t.truthy((await api(node, 'publish', { ...message, tags: {}, version: 0, delta: true, b64data: null })).result);
 });
 
-test('a request that cannot be read has an HTTP status, and the API is absent unless it is switched on', async (t) => {
-  const node = await startNode(t, ON);
-  for (const body of ['', '{', '[]', '{}{}', '{"commands":1}', '{"commands":[1]}'])
-    t.is((await post(node, '/api/batch', body)).status, 400, body);
-  for (const method of ['nothing', 'constructor']) t.is((await post(node, `/api/${method}`, {})).status, 404);
-  t.is((await call(node, '/api/info')).status, 405);
-  t.is((await post(await startNode(t), '/api/info', {})).status, 404);
-});
+test.serial(
+  'a request that cannot be read has an HTTP status, and the API is absent unless it is switched on',
+  async (t) => {
+    const node = await startNode(t, ON);
+    for (const body of ['', '{', '[]', '{}{}', '{"commands":1}', '{"commands":[1]}'])
+      t.is((await post(node, '/api/batch', body)).status, 400, body);
+    for (const method of ['nothing', 'constructor']) t.is((await post(node, `/api/${method}`, {})).status, 404);
+    t.is((await call(node, '/api/info')).status, 405);
+    t.is((await post(await startNode(t), '/api/info', {})).status, 404);
+  },
+);
 
-test('a batch cannot ask for an answer of any size', async (t) => {
+test.serial('a batch cannot ask for an answer of any size', async (t) => {
   const node = await startNode(t, ON);
   for (let i = 0; i < 8; i++) await node.publish('a', 'x'.repeat(60_000));
   const { replies } = await api(node, 'batch', { commands: Array(200).fill({ history: { channel: 'a', limit: 8 } }) });
@@ -135,7 +141,7 @@ test('a batch cannot ask for an answer of any size', async (t) => {
   t.is(replies[199].error.code, 106);
 });
 
-test("channels, presence, unsubscribe and disconnect include halod's own clients on every node", async (t) => {
+test.serial("channels, presence, unsubscribe and disconnect include halod's own clients on every node", async (t) => {
   const nodes = (await startCluster(t, 3, ON)) as [Node, Node, Node];
   const bobs = [await reader(t, nodes[1], 'bob', '__proto__'), await reader(t, nodes[2], 'bob', '__proto__')];
   const channels = async () => Object.entries((await api(nodes[0], 'channels', {})).result.channels);
@@ -152,7 +158,7 @@ test("channels, presence, unsubscribe and disconnect include halod's own clients
   for (const bob of bobs) t.is((await bob.waitForClose()).code, CLOSE.forbidden);
 });
 
-test('calls that are sent on one connection without waiting take effect in their order', async (t) => {
+test.serial('calls that are sent on one connection without waiting take effect in their order', async (t) => {
   const [node] = (await startCluster(t, 3, ON)) as [Node];
   const statuses: number[] = [];
   const endpoint = { host: '127.0.0.1', port: Number(new URL(node.url).port) };

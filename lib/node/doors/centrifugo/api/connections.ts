@@ -2,16 +2,18 @@
  * `disconnect` and `unsubscribe`. Where they mean all connections of a user, they apply at every door. Only this door knows client
  * ids and close codes of the app, so for those its connections get a notice, on all nodes.
  */
-import { HalodError } from '../../../../wire/errors.js';
+import { CLOSE, HalodError } from '../../../../wire/errors.js';
 import { checkChannel, checkUser, isLongerThan } from '../../../../wire/names.js';
 import { NOTICE_BYTES_MAX } from '../../../../wire/surveys.js';
 import { survey } from '../../../core-queries.js';
 import type { NodeContext } from '../../../node-context.js';
+import { DISCONNECT, type EndReason } from '../errors.js';
 import type { ConnectionNotice } from './connection-requests.js';
 import type { Params } from './params.js';
 import type { Caller } from './publishing.js';
 
-const FORCED = { code: 3503, reason: 'force disconnect' } as const;
+/** Centrifugo does not send this code, so that clients see a lost connection. They see the same after a code below 3000. */
+const CONNECTION_CLOSED = 3000;
 /** What fits into the close frame of a WebSocket. */
 const REASON_BYTES_MAX = 123;
 
@@ -22,7 +24,7 @@ export async function disconnect(params: Params, { context }: Caller): Promise<s
   // gocent writes this name with a capital letter
   const close = closeOf(params.object('disconnect') ?? params.object('Disconnect'));
   const isForAll = client === '' && whitelist.length === 0;
-  if (!isForAll || close !== FORCED) await notify(context, user, { client, whitelist, close });
+  if (!isForAll || close !== DISCONNECT.forced) await notify(context, user, { client, whitelist, close });
   if (isForAll && isFinal(close.code)) await context.revoker.disconnect(user);
   return '{}';
 }
@@ -44,13 +46,13 @@ function userOf(params: Params): string {
   return checkUser(user);
 }
 
-function closeOf(params: Params | undefined): { readonly code: number; readonly reason: string } {
-  if (params === undefined) return FORCED;
-  const [code, reason] = [params.integer('code') || FORCED.code, params.text('reason')];
+function closeOf(params: Params | undefined): EndReason {
+  if (params === undefined) return DISCONNECT.forced;
+  const [code, reason] = [params.integer('code') || DISCONNECT.forced.code, params.text('reason')];
   if (code < 3000 || code > 4999) throw new HalodError('bad-request', 'code must be from 3000 to 4999');
   if (isLongerThan(reason, REASON_BYTES_MAX))
     throw new HalodError('bad-request', `reason must not be longer than ${REASON_BYTES_MAX} bytes`);
-  return { code, reason };
+  return { code: code === CONNECTION_CLOSED ? CLOSE.goingAway : code, reason };
 }
 
 /** Centrifugo's clients connect again after the codes 3000 to 3499 and 4000 to 4499. */
