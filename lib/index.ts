@@ -6,6 +6,7 @@ export type { RevocationResult } from './core/access/spread.js';
 export type { ClusterInfo, DrainProgress, NodeInfo, NodeState } from './core/api.js';
 export type { Core as NodeCore } from './core/node.js';
 export type { Snapshot } from './core/presence/types.js';
+export type { AppPatternSubscription } from './node/app/pattern-subscription.js';
 export type { AppPublishOptions } from './node/app/publish.js';
 export type { AppSubscription, AppSubscriptionEvents } from './node/app/subscription.js';
 export { createToken, type NewToken } from './node/auth/create-token.js';
@@ -13,6 +14,7 @@ export type { KickOptions, RevokeOptions, RevokeResult } from './node/auth/revok
 export { type CreateNodeOptions, createNode } from './node/create-node.js';
 export type {
   AppAction as Action,
+  AskedPattern,
   Authenticate,
   Authorize,
   ClientIdentity,
@@ -37,4 +39,4 @@ export type {
   UserList,
   UserListOptions,
 } from './wire/inspection.js';
-export type { History, HistoryOptions, Presence } from './wire/queries.js';
+export type { History, HistoryOptions, Pattern, PatternOptions, PatternState, Presence } from './wire/queries.js';

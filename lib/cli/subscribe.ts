@@ -3,8 +3,10 @@
 import { Client } from '../client/client.js';
 import { NODE } from '../client/node-platform.js';
 import { isStartWord } from '../wire/after.js';
+import type { MissedMessages } from '../wire/backlog.js';
 import { encodeBase64 } from '../wire/base64.js';
 import { HalodError } from '../wire/errors.js';
+import { parsePlace } from '../wire/pattern-position.js';
 import { parsePosition } from '../wire/position.js';
 import { checkArgument } from './arguments.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
@@ -18,6 +20,8 @@ interface SubscribeOptions extends CommonOptions {
   /** Begin with this many of the newest messages, instead of at `after`. */
   readonly last?: number;
   readonly user?: string;
+  /** Instead of channels: read all that match this pattern. */
+  readonly match?: string;
   /** Stop after this many messages. */
   readonly count?: number;
 }
@@ -34,7 +38,12 @@ interface PrintedMessage {
 export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<number> {
   for (const channel of channels) checkArgument('channel', channel);
   checkArgument('user', options.user ?? '', '--user');
-  checkAfter(options.after);
+  const { match, after, last } = options;
+  if ((match === undefined) === (channels.length === 0))
+    throw new UsageError('name either channels or, with --match, a pattern');
+  if (match !== undefined && last !== undefined) throw new UsageError('--last does not go with --match; use --after');
+  if (match !== undefined) checkArgument('channel', match, '--match');
+  checkAfter(after, match === undefined ? parsePosition : parsePlace);
   const client = new Client(
     { ...NODE, parseJson: parseWithLongNumbers },
     [nodeUrl(options.node)],
@@ -47,23 +56,19 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       if (options.json) printLine(escaped(exactJson(printedFieldsOf(message))));
       else
         printLine(
-          `${colour('dim', clock(message.time))} ${channels.length > 1 || message.channel.startsWith('@') ? `${colour('cyan', escaped(message.channel))} ` : ''}${escaped(textOf(message.data))}`,
+          `${colour('dim', clock(message.time))} ${channels.length !== 1 || message.channel.startsWith('@') ? `${colour('cyan', escaped(message.channel))} ` : ''}${escaped(textOf(message.data))}`,
         );
       if (--messagesLeft === 0) resolve(EXIT.done);
     };
     // the client itself emits only messages of the user's own channel, `@user`
-    client.on('message', (message) => channels.includes(message.channel) || show(message));
+    if (!match?.startsWith('@')) client.on('message', (message) => channels.includes(message.channel) || show(message));
     let openSubscriptions = new Set(channels).size;
+    const showGap = (gap: MissedMessages): void => printGap(gap, options);
+    if (match !== undefined)
+      client.subscribe({ match }, { after }).on('message', show).on('gap', showGap).on('error', reject);
     for (const channel of new Set(channels)) {
-      const subscription = client.subscribe(
-        channel,
-        options.last === undefined ? { after: options.after } : { last: options.last },
-      );
-      subscription.on('message', show);
-      subscription.on('gap', (gap) => {
-        if (options.json) printJson({ event: 'gap', ...gap });
-        else note(colour('yellow', `messages of ${escaped(channel)} are missing here (${gap.reason})`, process.stderr));
-      });
+      const subscription = client.subscribe(channel, last === undefined ? { after } : { last });
+      subscription.on('message', show).on('gap', showGap);
       subscription.on('error', (error) => reject(error));
       subscription.on('close', () => {
         // this channel has ended; with --user, the user's own one stays open, because it never ends
@@ -87,10 +92,17 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
   }
 }
 
-function checkAfter(after: string): void {
+function printGap(gap: MissedMessages, { json, match = '' }: SubscribeOptions): void {
+  if (json) return printJson({ event: 'gap', ...gap });
+  note(
+    colour('yellow', `messages of ${escaped(gap.channel || match)} are missing here (${gap.reason})`, process.stderr),
+  );
+}
+
+function checkAfter(after: string, parse: (position: string) => unknown): void {
   if (isStartWord(after)) return;
   try {
-    parsePosition(after);
+    parse(after);
   } catch (error) {
     if (!(error instanceof HalodError)) throw error;
     throw new UsageError(`--after must be now, start or the position of a message: ${error.message}`, error.code);

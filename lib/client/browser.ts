@@ -20,7 +20,15 @@ export function publisher(urls: string | readonly string[], options?: PublisherO
 export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Message } from '../wire/client.js';
 export { EXPLAINED_ERRORS as ERRORS } from '../wire/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
-export type { History, HistoryOptions, Presence } from '../wire/queries.js';
+export type {
+  History,
+  HistoryOptions,
+  Pattern,
+  PatternEvents,
+  PatternOptions,
+  PatternState,
+  Presence,
+} from '../wire/queries.js';
 export { slotOf } from '../wire/slot.js';
 export type { Client, ClientEvents } from './client.js';
 export type { ClientGap, ClientState, ExportedState } from './core/ports.js';
@@ -32,6 +40,7 @@ export type {
   PublishOptions,
   SubscribeOptions,
 } from './options.js';
+export type { PatternSubscription } from './pattern-subscription.js';
 export type { OutgoingMessage, Publisher } from './publisher.js';
 export type { ByteSocket, ByteSocketEvents } from './socket.js';
 export type { Subscribed, Subscription, SubscriptionEvents } from './subscription.js';

@@ -8,7 +8,7 @@ import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
-import type { History, HistoryOptions, Presence } from '../wire/queries.js';
+import type { ForPattern, History, HistoryOptions, Pattern, PatternOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
@@ -30,6 +30,7 @@ import {
   type PublishOptions,
   type SubscribeOptions,
 } from './options.js';
+import { PatternSubscription } from './pattern-subscription.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { SharedChannel } from './shared-channel.js';
@@ -70,6 +71,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   readonly #ended = new Map<string, SharedChannel>();
   /** The id and the channel of each recent message with `echo: false`. */
   readonly #unechoed = new Map<string, true>();
+  /** The number of subscriptions to patterns that are not active yet. */
+  #startingPatterns = 0;
   #readyWaiters: { resolve(): void; reject(error: Error): void }[] = [];
   readonly #stopWatching: () => void;
   /** Messages of the user's own channel that the application asked to resume, buffered until it adds a `message` listener. */
@@ -168,13 +171,21 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     this.#check(true);
   }
 
+  /** Reads all channels that match. An invalid pattern or position fails the subscription. */
+  subscribe<D = unknown, P extends Pattern = Pattern>(
+    pattern: P,
+    options?: PatternOptions,
+  ): ForPattern<P, PatternSubscription<D>>;
   /**
    * You can subscribe to a channel several times. Each subscription gets every message, but the client reads the
    * channel once. `D` is the type of the channel's data.
    * @throws HalodError if the channel or `after` is not valid
    */
-  subscribe<D = unknown>(channel: string, options: SubscribeOptions = {}): Subscription<D> {
+  subscribe<D = unknown>(channel: string, options?: SubscribeOptions): Subscription<D>;
+  subscribe(channel: string | Pattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
+    if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel.match, options);
     checkChannel(channel);
+    if (channel.includes('*')) void this.#loadPatterns().then((part) => part?.hintAtPatterns(channel));
     checkOptions(options, ['after', 'last', 'presence', 'state']);
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
@@ -195,7 +206,31 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       });
       this.#channels.set(channel, shared);
     } else if (options.presence) this.#setPresence(channel, options.presence === true ? {} : options.presence);
-    return shared.subscribe(after, isIndependent, options.state) as Subscription<D>;
+    return shared.subscribe(after, isIndependent, options.state);
+  }
+
+  #subscribeToPattern(match: string, options: PatternOptions): PatternSubscription {
+    this.#startingPatterns++;
+    return new PatternSubscription(match, async (subscription) =>
+      (await this.#loadPatterns())?.runPattern(subscription, options, {
+        client: this,
+        core: this.#core,
+        query: (request) => this.#query({ type: 'history', ...request }, true),
+        isForApplication: (message) => this.#isForApplication(message),
+        onActive: () => {
+          this.#startingPatterns--;
+          this.#settleReadyWaiters();
+        },
+      }),
+    );
+  }
+
+  /** Resolves with undefined if the client is closed before the code can be loaded. */
+  #loadPatterns(): Promise<typeof import('./patterns.js') | undefined> {
+    return this.#load(
+      () => import('./patterns.js'),
+      () => true,
+    ).catch(() => undefined);
   }
 
   /**
@@ -252,9 +287,9 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return this.close();
   }
 
-  #query<A>(request: QueryRequest): Promise<A> {
+  #query<A>(request: QueryRequest, isChecked?: boolean): Promise<A> {
     return new Promise((resolve, reject) => {
-      checkChannel(request.channel);
+      if (!isChecked) checkChannel(request.channel);
       const done: QueryDone = (answer) => {
         if ('error' in answer) return reject(asError(answer.error));
         const { type: _, ref: _ref, ...rest } = answer;
@@ -358,7 +393,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     if (state.state === 'closed') {
       const error = state.error ? asError(state.error) : new HalodError('bad-request', state.reason);
       for (const { reject } of this.#readyWaiters.splice(0)) reject(error);
-    } else if (this.#core.isFullySubscribed && [...this.#channels.values()].every(({ isActive }) => isActive)) {
+    } else if (
+      !this.#startingPatterns &&
+      this.#core.isFullySubscribed &&
+      [...this.#channels.values()].every(({ isActive }) => isActive)
+    ) {
       for (const { resolve } of this.#readyWaiters.splice(0)) resolve();
     }
   }

@@ -2,6 +2,7 @@
 import type { HalodError } from '../wire/errors.js';
 import { meantName } from '../wire/misspelling.js';
 import { COMMON_NAMES, checkForTypos } from '../wire/nearest.js';
+import { starHint } from '../wire/pattern-pages.js';
 import type { Stats } from './stats.js';
 
 const REFUSALS_MAX = 20;
@@ -16,6 +17,7 @@ export class ClientMistakes {
   readonly #seenNames = new Set<string>();
   /** Refusals since `#refusalsSince`. */
   #refusals = 0;
+  #hasSeenStar = false;
   #refusalsSince = Number.NEGATIVE_INFINITY;
 
   constructor(stats: Stats, warn: (text: string) => void) {
@@ -42,6 +44,13 @@ export class ClientMistakes {
     checkForTypos(kind, names, known);
     this.noteNames(kind, names, known);
   };
+
+  /** Warns of the first subscription to a name that looks like a pattern. */
+  noteChannel(channel: string): void {
+    if (this.#hasSeenStar || !channel.includes('*')) return;
+    this.#hasSeenStar = true;
+    this.#warn(starHint(channel));
+  }
 
   /** Warns once of each misspelling. */
   noteNames(kind: string, names: readonly string[], known: readonly string[]): void {

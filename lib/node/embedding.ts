@@ -45,11 +45,18 @@ export type AppAction = Action | 'socket';
  */
 type AskedAction<A extends string> = A extends unknown ? (string extends A ? Action : A & AppAction) : never;
 
+/** Only given if the third argument of `authorize` is a pattern. After a plain yes, the app is asked about each channel too. */
+export interface AskedPattern {
+  /** Return its result to allow all channels that match, without further questions. */
+  allowAll(): true;
+}
+
 /** With sockets, declare the parameter as `action: Action`, so that the compiler notices where `socket` is not handled. */
 export type Authorize = <A extends string>(
   who: Who,
   action: AskedAction<A>,
   channel: string,
+  pattern?: AskedPattern,
 ) => boolean | Promise<boolean>;
 
 export interface AboutMessage {

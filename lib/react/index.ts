@@ -13,10 +13,11 @@ import {
   useRef,
   useSyncExternalStore,
 } from 'react';
-import type { Client, ClientOptions, Message, Presence, PresenceState } from '../client/index.js';
+import type { Client, ClientOptions, Message, Pattern, Presence, PresenceState } from '../client/index.js';
 import type { View, ViewSource, ViewStatus } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
+import { type PatternStateView, ViewedPatternState } from './viewed-pattern-state.js';
 import { ViewedPresence } from './viewed-presence.js';
 import { type StateView, ViewedState } from './viewed-state.js';
 
@@ -46,23 +47,30 @@ export function useChannel<T = unknown>(channel: string, options: ViewOptions = 
   return useView(useChannels().view([channel, options.last, options.after], create)) as ChannelView<T>;
 }
 
+/** The newest value of each key of all channels that match. */
+export function useChannelState<V = unknown>(pattern: Pattern): PatternStateView<V>;
 /** The newest value of each key of a channel, with functions that set and remove keys. `V` is the type of the values. */
-export function useChannelState<V = unknown>(channel: string): StateView<V> {
-  return useView(useChannels().view([channel], (source) => new ViewedState(source))) as StateView<V>;
+export function useChannelState<V = unknown>(channel: string): StateView<V>;
+export function useChannelState(channel: string | Pattern): ViewStatus {
+  const isPattern = typeof channel === 'object';
+  const create = (source: ViewSource): View<ViewStatus> => new (isPattern ? ViewedPatternState : ViewedState)(source);
+  return useView(useChannels().view([isPattern ? channel.match : channel, isPattern], create));
 }
 
 /** Calls `onMessage` for each message from now on, including those with `keep: false`, which are not stored. */
-export function useMessages<T = unknown>(channel: string, onMessage: (message: Message<T>) => void): void {
+export function useMessages<T = unknown>(channel: string | Pattern, onMessage: (message: Message<T>) => void): void {
   const channels = useChannels();
   const latest = useRef(onMessage);
   useEffect(() => {
     latest.current = onMessage;
   });
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a pattern is a new object in each render
   useEffect(() => {
-    const subscription = channels.client().subscribe<T>(channel);
+    // both kinds of subscription have what is used here
+    const subscription = channels.client().subscribe<T>(channel as string);
     subscription.on('message', (message) => latest.current(message));
     return () => subscription.close();
-  }, [channels, channel]);
+  }, [channels, JSON.stringify(channel)]);
 }
 
 /** Who reads a channel, with `S` as the type of each member's `state`. */
@@ -97,4 +105,5 @@ function useChannels(): ViewedChannels {
 }
 
 export type { ChannelView, ShownMessage, ViewOptions } from './viewed-channel.js';
+export type { PatternStateView } from './viewed-pattern-state.js';
 export type { StateView } from './viewed-state.js';

@@ -1,10 +1,18 @@
 /** What components show of a channel, as a store for `useSyncExternalStore`. It is subscribed while any of them is mounted. */
-import type { Client, Subscription } from '../client/index.js';
+import type { Client } from '../client/index.js';
 
 export interface ViewStatus {
   /** `closed`: nothing more follows, because the channel has ended or because of `error`, such as missing access. */
   readonly status: 'connecting' | 'connected' | 'closed';
   readonly error?: Error;
+}
+
+/** What a view needs of a subscription to a channel or to a pattern. */
+interface Viewed {
+  readonly position: string | undefined;
+  on(event: 'error', listener: (error: Error) => void): this;
+  on(event: 'close', listener: () => void): this;
+  close(): void;
 }
 
 export interface ViewSource {
@@ -19,7 +27,7 @@ export abstract class View<Shown extends ViewStatus> {
   protected readonly source: ViewSource;
   readonly #listeners = new Set<() => void>();
   #shown: Shown | undefined;
-  #subscription: Subscription | undefined;
+  #subscription: Viewed | undefined;
   /** Where to continue when the channel is shown again. */
   #position: string | undefined;
   #isRenderDue = false;
@@ -29,7 +37,7 @@ export abstract class View<Shown extends ViewStatus> {
   }
 
   /** `after` is undefined the first time. */
-  protected abstract subscribe(after: string | undefined): Subscription;
+  protected abstract subscribe(after: string | undefined): Viewed;
   /** Passes what has arrived to `set`. */
   protected abstract render(): void;
 

@@ -70,7 +70,17 @@ export type ClientMessage =
   /** `ref` is the client's number for the call, repeated in the answer. */
   /** `author` is only for the transports over HTTP, where the login may change between requests. See the parameter `author`. */
   | { type: 'publish'; ref: number; messages: readonly PublishItem[]; author?: string }
-  | { type: 'history'; ref: number; channel: string; after?: After; before?: string; limit?: number }
+  /** With `match` it asks for a page of that pattern in place of `channel`, and waits up to `wait` seconds for one. */
+  | {
+      type: 'history';
+      ref: number;
+      channel: string;
+      after?: After;
+      before?: string;
+      limit?: number;
+      match?: string;
+      wait?: number;
+    }
   | { type: 'presence'; ref: number; channel: string }
   | { type: 'refresh'; token: string }
   | { type: 'ping' };
@@ -80,6 +90,13 @@ export type ClientMessage =
  * `lost`: the nodes that stored the messages are gone. `reset`: a deletion follows that is older than messages which it names.
  */
 export type GapReason = 'size' | 'age' | 'overflow' | 'unknown' | 'lost' | 'reset';
+
+/** Messages that match a pattern are missing. `channel` is '' if they may be of any channel. */
+export interface PatternGap {
+  readonly channel: string;
+  readonly reason: GapReason;
+  readonly position: string;
+}
 
 /** The message with this `id` was deleted or, if it is null, all messages before `position`. */
 export interface ListedDeletion {
@@ -154,6 +171,7 @@ export type ServerMessage =
       deleted?: readonly ListedDeletion[];
       edited?: readonly WireMessage[];
       more?: true;
+      gaps?: readonly PatternGap[];
     }
   | {
       type: 'presence';

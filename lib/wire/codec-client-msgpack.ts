@@ -38,7 +38,7 @@ export function entryMsgpack(entry: Entry): Uint8Array {
 export function serverMsgpack(message: ServerMessage): Uint8Array {
   if (message.type !== 'history') return packr.pack(toMsgpack(message));
   const list = (all: typeof message.messages): unknown[] =>
-    all.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry) : toMsgpack(m)));
+    all.map((m) => (m instanceof HistoryMessage ? messageOf(m.entry).set('position', m.position) : toMsgpack(m)));
   const { edited, ...rest } = message;
   const fields = (toMsgpack({ ...rest, messages: null }) as Map<string, unknown>).set('messages', list(rest.messages));
   return packr.pack(edited === undefined ? fields : fields.set('edited', list(edited)));

@@ -131,14 +131,16 @@ function parseMessage(value: Fields, dataOf: DataOf): ClientMessage {
       return { type, ref: refOf(value), messages: messages.map((item) => tryItem(item, dataOf)) };
     }
     case 'history': {
-      const { limit } = value;
+      const { limit, match, wait = 0 } = value;
       if (limit !== undefined && (!isUint(limit) || limit === 0)) {
         throw new HalodError('bad-request', 'limit must be a whole number from 1 on');
       }
+      if (!isUint(wait)) throw new HalodError('bad-request', 'wait must be a whole number of seconds');
       return {
         type,
         ref: refOf(value),
-        channel: channelOf(value),
+        // the reader of the pattern checks `match`
+        ...(match === undefined ? { channel: channelOf(value) } : { channel: '', match: match as string, wait }),
         ...optionalAfter(value),
         ...optionalBefore(value),
         ...(limit === undefined ? {} : { limit: limit as number }),
@@ -235,7 +237,7 @@ export function entryJson(entry: Entry): string {
 }
 
 /** Like `entryJson`, but without the opening brace, so that other fields can be put in front. */
-export function entryFields(entry: Entry): string {
+export function entryFields(entry: Entry, position = positionAfter(entry)): string {
   const { data } = entry;
   const json = typeof data === 'string' ? data : `"${encodeBase64(data)}","encoding":"base64"`;
   // the name of a publisher needs no escapes
@@ -244,7 +246,7 @@ export function entryFields(entry: Entry): string {
   const numbering = entry.seq > 0 ? `,"publisher":"${entry.publisher}","seq":${entry.seq}` : '';
   const tagged = shownFieldsOf(entry);
   const more = tagged === null ? '' : `,${JSON.stringify(tagged).slice(1, -1)}`;
-  return `"id":"${id}","channel":"${escaped(entry.channel)}","data":${json},"position":"${positionAfter(entry)}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
+  return `"id":"${id}","channel":"${escaped(entry.channel)}","data":${json},"position":"${position}","time":${entry.time}${user}${numbering}${jsonOfKind(entry.kind)}${more}}`;
 }
 
 function hasUser({ user }: Entry): boolean {
@@ -282,9 +284,18 @@ export function wireMessageOf(entry: Entry): WireMessage & { encoding?: never } 
  */
 export class HistoryMessage implements WireMessage {
   readonly entry: Entry;
+  readonly position: string;
+  #json: string | undefined;
 
-  constructor(entry: Entry) {
+  /** A reader of a pattern has another position than one of the channel. */
+  constructor(entry: Entry, position = positionAfter(entry)) {
     this.entry = entry;
+    this.position = position;
+  }
+
+  get json(): string {
+    this.#json ??= `{${entryFields(this.entry, this.position)}`;
+    return this.#json;
   }
 
   get id(): string {
@@ -297,10 +308,6 @@ export class HistoryMessage implements WireMessage {
 
   get data(): unknown {
     return wireMessageOf(this.entry).data;
-  }
-
-  get position(): string {
-    return positionAfter(this.entry);
   }
 
   get time(): number {
@@ -317,7 +324,7 @@ export function serverJson(message: ServerMessage): string {
 
 export function historyJson({ messages, edited, ...rest }: History): string {
   const list = (all: History['messages']): string =>
-    all.map((m) => (m instanceof HistoryMessage ? entryJson(m.entry) : JSON.stringify(withoutBytes(m)))).join();
+    all.map((m) => (m instanceof HistoryMessage ? m.json : JSON.stringify(withoutBytes(m)))).join();
   const edits = edited === undefined ? '' : `"edited":[${list(edited)}],`;
   return `{"messages":[${list(messages)}],${edits}${JSON.stringify(rest).slice(1)}`;
 }

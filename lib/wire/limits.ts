@@ -30,6 +30,8 @@ export const LIMITS = {
   clientChannelsMax: 1_000,
   /** Requests for history or presence from one connection that other nodes have not answered. */
   queriesPerSession: 32,
+  /** Unanswered requests of one connection for pages of patterns. */
+  patternReadsPerSession: 128,
   /** Lists, objects and fields in one frame or body. JSON.parse takes up to 1 µs for each and blocks the event loop. */
   jsonValuesMax: 65_536,
   /** Higher than `jsonDepthMax`, so that data which is nested too deeply fails only its own message, not the whole frame. */

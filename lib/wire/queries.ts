@@ -1,5 +1,5 @@
 /** Apps' queries about a channel, and their answers. They are the same for the client and for an embedded node. */
-import type { After, ListedDeletion, PresentMember, WireMessage } from './client.js';
+import type { After, ListedDeletion, PatternGap, PresentMember, WireMessage } from './client.js';
 
 /** Where a subscription begins. */
 export interface StartOptions {
@@ -38,6 +38,47 @@ export interface Presence {
   readonly members: readonly PresentMember[];
   /** Readers without a user. */
   readonly anonymous: number;
+}
+
+/** All channels whose names match. `*` stands for any characters, as in tokens. */
+export interface Pattern {
+  readonly match: string;
+}
+
+/**
+ * The result of an overload for patterns, which is just `Result`. When the compiler compares overloads it takes `P`, and so this type, as
+ * `any`. So a program may still replace the method with a function that only takes the name of a channel.
+ */
+export type ForPattern<P extends Pattern, Result> = Result | P[never];
+
+export interface PatternOptions {
+  /** `now` (default), `start`, or the position of a subscription to a pattern or of one of its messages. */
+  readonly after?: After | undefined;
+  /** Keep the value of each key of all these channels in `state`. The subscription begins with them. */
+  readonly state?: boolean | undefined;
+}
+
+/** By channel, the newest value of each key. Channels without keys are left out. */
+export type PatternState = ReadonlyMap<string, ReadonlyMap<string, unknown>>;
+
+export interface PatternEvents<T = unknown> {
+  message: WireMessage<T>;
+  /** A message was edited. `id` and `user` are those of that message, `data` and `time` those of the edit. */
+  edited: WireMessage<T>;
+  /** The message with this `id` was deleted or, if it is null, all messages of the channel so far. */
+  deleted: ListedDeletion & { readonly channel: string };
+  /** A publisher has ended a channel with this message. The subscription goes on. */
+  ended: WireMessage;
+  /** Messages are missing. If there is no listener, loops throw the error `gap` instead. */
+  gap: PatternGap;
+  /** With the option `state`: the subscription's `state`, once it is known and after changes. */
+  state: PatternState;
+  /** The subscription is active, and has its state. A client emits it again after each reconnect. */
+  subscribed: { readonly position: string };
+  /** The subscription was refused, or may no longer read. */
+  error: Error;
+  /** The subscription has ended, for any reason. */
+  close: undefined;
 }
 
 const DOT_SEGMENT = /(?:^|\/)\.\.?(?:\/|$)/;

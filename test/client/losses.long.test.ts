@@ -61,7 +61,8 @@ for (const side of ['client', 'node'] as const) {
   const open = async (t: ExecutionContext, history: number) => {
     const { node, client } = await start(t, { history });
     await client.ready();
-    const subscribe = (after = 'now'): Readable => ({ client, node })[side].subscribe('jobs', { after }) as Readable;
+    const subscribe = (after = 'now'): Readable =>
+      (side === 'client' ? client.subscribe('jobs', { after }) : node.subscribe('jobs', { after })) as Readable;
     return { node, client, subscribe };
   };
 

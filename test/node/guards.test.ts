@@ -13,6 +13,7 @@ const NOT_ONE = {
 
 interface Scene {
   readonly node: Node;
+  readonly door: string;
   /** Ann comes through the door of the test. */
   enter(claims?: Partial<NewToken>, origin?: string): Promise<Visitor>;
 }
@@ -37,6 +38,7 @@ function stopsAfter(act: (node: Node) => Promise<unknown>): Guard[1] {
     const ann = await enter();
     t.true(await ann.read('room'));
     await act(node);
+    await node.publish('room', 'too late');
     await until(ann.wasStopped, 'the end of the subscription');
     t.deepEqual(ann.received(), []);
   };
@@ -48,12 +50,12 @@ let isMember = true;
 const GUARDS: Readonly<Record<string, Guard>> = {
   'a valid token reads and publishes, as its user': [
     {},
-    async (t, { node, enter }) => {
+    async (t, { node, door, enter }) => {
       const ann = await enter();
       t.deepEqual(await rightsIn('room', ann), [true, true, true]);
       await until(() => ann.received().length > 0, 'the message');
       t.deepEqual([ann.received(), await stored(node)], [['hi'], [['ann', 'hi']]]);
-      t.deepEqual((await node.presence('room')).users, ['ann']);
+      t.deepEqual((await node.presence('room')).users, door.includes('pattern') ? [] : ['ann']);
     },
   ],
   'a token with another signature allows nothing': [
@@ -158,7 +160,7 @@ for (const [door, enterAt] of Object.entries(DOORS)) {
       const node = await startGuarded(t, options);
       const enter: Scene['enter'] = async (claims, origin) =>
         enterAt(t, node, { token: await tokenOf(claims), ...(origin && { origin }) });
-      await check(t, { node, enter });
+      await check(t, { node, door, enter });
     });
   }
   for (const [guard, claims] of door.includes('POST') ? [] : Object.entries(RENEWALS)) {

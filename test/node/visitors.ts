@@ -3,6 +3,7 @@ import type { ExecutionContext } from 'ava';
 import type { ProtocolCommand } from '../../lib/node/doors/centrifugo/schema.js';
 import type { Node } from '../../lib/node/node.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
+import type { PageAnswer } from '../../lib/wire/pattern-pages.js';
 import { PlainClient } from '../centrifugo/plain-client.js';
 import { clientMsgpack, readServerMsgpack } from '../wire/client-msgpack.js';
 import { call, post, TestSocket, TestStream, until } from './running.js';
@@ -17,6 +18,8 @@ export interface Visitor {
   read(channel: string): Promise<boolean>;
   history(channel: string): Promise<boolean>;
   publish(channel: string, data: unknown): Promise<boolean>;
+  /** Only halod's WebSocket: a page of a pattern, or undefined if it is refused. */
+  page?(match: string, after: string, wait: number): Promise<PageAnswer | undefined>;
   /** Only connections that carry commands can replace their token. */
   renew?(token: string): void;
   /** The data of the messages so far. */
@@ -47,6 +50,13 @@ function overWebSocket(format: 'json' | 'msgpack'): Enter {
       read: (channel) => ask('subscribe', { channel }, (m) => m.type === 'subscribed' && m.channel === channel),
       history: (channel) => ask('history', { channel }, (m) => m.type === 'history'),
       publish: (channel, data) => ask('publish', { messages: [{ channel, data }] }, (m) => m.type === 'published'),
+      async page(match, after, wait) {
+        const ref = ++refs;
+        send({ type: 'history', ref, match, after, wait });
+        const answer = () => socket.received.find((m) => 'ref' in m && m.ref === ref);
+        await until(() => !isOpen || socket.closed !== undefined || answer() !== undefined, 'a page');
+        return socket.of('history').find((m) => m.ref === ref);
+      },
       renew: (token) => send({ type: 'refresh', token }),
       received: () => socket.of('message').map(({ data }) => data),
       wasStopped: () => socket.closed !== undefined || socket.of('error').some((m) => m.channel !== undefined),
@@ -66,20 +76,22 @@ function requestsOf(node: Node, visit: Visit): Pick<Visitor, 'history' | 'publis
   };
 }
 
-const overSse: Enter = async (t, node, visit) => {
-  let stream: TestStream | undefined;
-  return {
-    ...requestsOf(node, visit),
-    async read(channel) {
-      stream = await TestStream.open(t, `${node.url}/v1/subscribe?channel=${channel}`, headersOf(visit));
-      if (!stream.response.ok) return false;
-      await until(() => stream!.events.some(({ data }) => data.channel === channel), 'the subscription');
-      return true;
-    },
-    received: () => stream!.messages.map(({ data }) => data.data),
-    wasStopped: () => stream!.ended || stream!.events.some(({ event }) => event === 'refused'),
+const overSse =
+  (parameter: 'channel' | 'match'): Enter =>
+  async (t, node, visit) => {
+    let stream: TestStream | undefined;
+    return {
+      ...requestsOf(node, visit),
+      async read(channel) {
+        stream = await TestStream.open(t, `${node.url}/v1/subscribe?${parameter}=${channel}`, headersOf(visit));
+        if (!stream.response.ok) return false;
+        await until(() => stream!.events.some(({ data }) => data[parameter] === channel), 'the subscription');
+        return true;
+      },
+      received: () => stream!.messages.map(({ data }) => data.data),
+      wasStopped: () => stream!.ended || stream!.events.some(({ event }) => event === 'refused'),
+    };
   };
-};
 
 const overLongPoll: Enter = async (_t, node, visit) => {
   const received: unknown[] = [];
@@ -126,11 +138,47 @@ function overCentrifugo(encoding: 'json' | 'protobuf'): Enter {
   };
 }
 
+/** Takes each name that it reads as a pattern, which then matches only that channel. */
+function patternsOver(transport: 'websocket' | 'poll'): Enter {
+  return async (t, node, visit) => {
+    const received: unknown[] = [];
+    let wasStopped = false;
+    const socket = transport === 'websocket' ? await overWebSocket('msgpack')(t, node, visit) : undefined;
+    const pageOf = async (match: string, after: string, wait: number): Promise<PageAnswer | undefined> => {
+      if (socket) return socket.page!(match, after, wait);
+      const { status, body } = await call(node, `/v1/poll?match=${match}&after=${after}&wait=${wait}`, {
+        headers: headersOf(visit),
+      });
+      return status === 200 ? body : undefined;
+    };
+    const follow = async (match: string, page: PageAnswer | undefined): Promise<void> => {
+      for (; page !== undefined; page = await pageOf(match, page.position, 4))
+        received.push(...page.messages.map(({ data }) => data));
+    };
+    return {
+      ...(socket ?? requestsOf(node, visit)),
+      history: async (match) => (await pageOf(match, 'start', 0)) !== undefined,
+      async read(match) {
+        const first = await pageOf(match, 'now', 0);
+        void follow(match, first)
+          .catch(() => undefined)
+          .then(() => (wasStopped = true));
+        return first !== undefined;
+      },
+      received: () => received,
+      wasStopped: () => wasStopped,
+    };
+  };
+}
+
 export const DOORS: Readonly<Record<string, Enter>> = {
   'WebSocket with JSON': overWebSocket('json'),
   'WebSocket with MessagePack': overWebSocket('msgpack'),
-  'SSE and POST': overSse,
+  'SSE and POST': overSse('channel'),
   'long-poll and POST': overLongPoll,
+  'a pattern over WebSocket': patternsOver('websocket'),
+  'a pattern over SSE, and POST': overSse('match'),
+  'a pattern over long-poll, and POST': patternsOver('poll'),
   'Centrifugo with JSON': overCentrifugo('json'),
   'Centrifugo with Protobuf': overCentrifugo('protobuf'),
 };

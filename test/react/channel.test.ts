@@ -327,3 +327,23 @@ test.serial('on a server the page is rendered without a connection', (t) => {
 test.serial('a component outside a provider throws an error that names the provider', (t) => {
   t.throws(() => renderToString(createElement(List, {})), { message: /HalodProvider/ });
 });
+
+function Orders({ heard }: { heard: string[] }): ReactNode {
+  const { state, status } = useChannelState<string>({ match: 'order:*' });
+  useMessages({ match: 'note:*' }, ({ channel }) => heard.push(channel));
+  return createElement('p', null, [status, ...[...state].map(([name, keys]) => `${name} ${keys.get('is')}`)].join());
+}
+
+test.serial('the hooks follow the keys and the messages of all channels that match a pattern', async (t) => {
+  const heard: string[] = [];
+  const room = await open(t, createElement(Orders, { heard }));
+  await act(() => room.client.ready());
+  await untilShows(t, room, 'connected');
+  await room.node.publishToMany(['order:1', 'note:1'], 'new', { key: 'is' });
+  await room.node.publish('order:2', 'paid', { key: 'is' });
+  await untilShows(t, room, 'connected,order:1 new,order:2 paid');
+  await room.node.publish('order:1', null, { key: 'is' });
+  await untilShows(t, room, 'connected,order:2 paid');
+  await until('the message', () => heard.length > 0);
+  t.deepEqual(heard, ['note:1']);
+});

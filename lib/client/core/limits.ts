@@ -83,13 +83,12 @@ export const CLIENT_LIMITS = {
   // queries (history, presence)
   /** Maximum unanswered queries. Any more are refused. */
   queriesMax: 256,
+  /** Subscriptions to patterns, each of which has one unanswered query. */
+  patternsMax: 32,
 
   // catching up
   /** How many live messages, and how many deletions, a subscription remembers while it reads the history. */
   deferredMax: 1_024,
 } as const;
 
-/** Sets a key in a map of at most `max` entries. If the map is full, its oldest key is deleted. */
-export function remember<K, V>(map: Map<K, V>, key: K, value: V, max: number): void {
-  if (map.set(key, value).size > max) map.delete(map.keys().next().value!);
-}
+export { remember } from '../../wire/remember.js';

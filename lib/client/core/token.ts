@@ -9,10 +9,11 @@ export class Token {
   value: string | undefined;
   /** When to ask the application for a new one. */
   requestAt = NEVER;
+  /** The application has been asked for one, and has not answered yet. */
+  isAwaited = false;
   readonly #options: ConnectionOptions;
   readonly #ports: ConnectionPorts;
   readonly #isRenewable: boolean;
-  #isRequested = false;
   /** Consecutive tokens that a node has refused. */
   #tries = 0;
   /** Consecutive connections that a node has refused temporarily (45xx). */
@@ -33,8 +34,8 @@ export class Token {
   /** Asks the application for a new token. Returns false if it has no `getToken`. */
   request(): boolean {
     this.requestAt = NEVER;
-    if (this.#isRenewable && !this.#isRequested) this.#ports.requestToken();
-    this.#isRequested = true;
+    if (this.#isRenewable && !this.isAwaited) this.#ports.requestToken();
+    this.isAwaited = true;
     return this.#isRenewable;
   }
 
@@ -45,7 +46,7 @@ export class Token {
 
   /** The application has answered. It is asked again at `retryAt`. */
   onAnswer(retryAt = NEVER): void {
-    this.#isRequested = false;
+    this.isAwaited = false;
     this.requestAt = retryAt;
   }
 

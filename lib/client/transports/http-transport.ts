@@ -240,7 +240,8 @@ class HttpTransport implements TransportConnection, ReaderHost {
   }
 
   #query({ type, ref, channel, ...options }: ClientMessageOf<'history' | 'presence'>): Promise<void> {
-    const { path, query } = targetOf(type, channel);
+    // a page of a pattern has no channel
+    const { path, query } = channel ? targetOf(type, channel) : { path: '/v1/history', query: [] };
     return this.#call(type, ref, this.urlFor(path, [...query, ...Object.entries(options)]));
   }
 

@@ -43,6 +43,8 @@ export interface SessionSink {
   readonly full?: boolean;
   /** The client's user or address has sent or received too much, so requests that still wait get an error. */
   readonly isInDebt?: boolean;
+  /** The patterns that the client reads, for operators. */
+  readonly patterns?: readonly string[];
   /** Charges the client's user and address for costly work, counted in messages. */
   charge?(messages: number): void;
   /** Asks the app again about everything that it has allowed this client. Absent if tokens decide. */

@@ -23,13 +23,24 @@ import type {
 import { LIMITS } from '../../wire/limits.js';
 import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
-import type { History, HistoryOptions, Presence, StartOptions } from '../../wire/queries.js';
+import { checkPattern, hintAtPatterns } from '../../wire/pattern-pages.js';
+import { parsePlace } from '../../wire/pattern-position.js';
+import type {
+  ForPattern,
+  History,
+  HistoryOptions,
+  Pattern,
+  PatternOptions,
+  Presence,
+  StartOptions,
+} from '../../wire/queries.js';
 import type { KickOptions, RevokeOptions, RevokeResult } from '../auth/revoker.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { type NodeEvents, PRESENCE_EVENTS } from '../events.js';
 import { GroupDesk } from '../groups/group-desk.js';
 import { Inspector } from '../inspection/inspector.js';
 import type { NodeContext } from '../node-context.js';
+import { AppPatternSubscription } from './pattern-subscription.js';
 import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
 import { createWritable, type WritableOptions } from './writable.js';
@@ -42,6 +53,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   readonly #subscriptions = new Set<AppSubscription>();
   /** Resolves once the node serves. */
   #served: Promise<void>;
+  readonly #patterns = new Set<Pick<AppPatternSubscription, 'close'>>();
   #hasServed = false;
   #wantsPresence = false;
   /** The core whose presence events are emitted. */
@@ -62,7 +74,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
         // if the node has served, the first promise was resolved, but later calls must fail
         this.#served = Promise.reject(closed);
         this.#served.catch(() => undefined);
-        for (const subscription of this.#subscriptions) subscription.close();
+        for (const subscription of [...this.#subscriptions, ...this.#patterns]) subscription.close();
       });
     });
     this.#served.catch(() => undefined);
@@ -186,14 +198,22 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return readPresence(this.context, channel);
   }
 
+  /** Gets each message of all matching channels once, and in its channel's order. @throws HalodError `bad-channel`, `bad-position` */
+  subscribe<D = unknown, P extends Pattern = Pattern>(
+    pattern: P,
+    options?: PatternOptions,
+  ): ForPattern<P, AppPatternSubscription<D>>;
   /**
    * Gets each message once and in order, whichever node it was published at. `D` is the type of the data.
    * @throws HalodError `bad-channel`, `bad-position`
    */
-  subscribe<D = unknown>(channel: string, options: StartOptions = {}): AppSubscription<D> {
+  subscribe<D = unknown>(channel: string, options?: StartOptions): AppSubscription<D>;
+  subscribe<D>(channel: string | Pattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
+    if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel.match, options);
     warnOfMisspellings(Object.keys(options), ['after', 'last']);
     const { last, after = 'now' } = options;
     checkChannel(channel);
+    hintAtPatterns(channel);
     const start = last === undefined ? after : startWithLast(last);
     checkPlaces(start);
     parseAfter(start);
@@ -216,6 +236,16 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     options: ConsumeOptions = {},
   ): Consumer {
     return this.groupDesk.consume(name, reads, handler, options, () => this.#ready);
+  }
+
+  #subscribeToPattern<D>(match: string, options: PatternOptions): AppPatternSubscription<D> {
+    warnOfMisspellings(Object.keys(options), ['after', 'state']);
+    checkPattern(match);
+    const { after = 'now' } = options;
+    if (after !== 'now' && after !== 'start') parsePlace(after);
+    const subscription = new AppPatternSubscription<D>(match, options, () => this.#ready.then(() => this.context));
+    this.#patterns.add(subscription);
+    return subscription.once('close', () => this.#patterns.delete(subscription));
   }
 
   /** The channels of the whole cluster: a page by name, or those with the highest figure. @throws HalodError */

@@ -7,7 +7,8 @@ import type { Action, Decisions } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
-import type { Authorize, Who } from '../embedding.js';
+import type { AskedPattern, Authorize, Who } from '../embedding.js';
+import { PatternDecisions } from './pattern-decisions.js';
 
 export interface DecisionsPorts {
   readonly authorize: Authorize;
@@ -25,6 +26,7 @@ export class AppDecisions implements Decisions {
   readonly #allowedAt: Record<Action, Map<string, number>> = { subscribe: new Map(), publish: new Map() };
   /** Counts refreshes, because an answer to a question from before a refresh is ignored. */
   #refreshes = 0;
+  #patterns: PatternDecisions | undefined;
 
   constructor(who: Who, ports: DecisionsPorts) {
     this.#who = who;
@@ -35,6 +37,15 @@ export class AppDecisions implements Decisions {
   forSockets(): AppDecisions {
     const { authorize, warn } = this.#ports;
     return new AppDecisions(this.#who, { authorize: (who, _, name) => authorize(who, 'socket', name), warn });
+  }
+
+  get patterns(): PatternDecisions {
+    this.#patterns ??= new PatternDecisions((name, pattern) => this.#answer('subscribe', name, pattern));
+    return this.#patterns;
+  }
+
+  forgetPatterns(): void {
+    this.#patterns = undefined;
   }
 
   allowedAt(action: Action, channel: string): number | undefined {
@@ -64,6 +75,7 @@ export class AppDecisions implements Decisions {
   /** Asks again about all subscriptions now, and about publishing at the next publish to each channel. */
   async refresh(): Promise<void> {
     this.#refreshes++;
+    this.forgetPatterns();
     this.#allowedAt.publish.clear();
     await Promise.all([...this.#allowedAt.subscribe.keys()].map((channel) => this.#askWithRetries(channel)));
   }
@@ -80,9 +92,10 @@ export class AppDecisions implements Decisions {
     }
   }
 
-  async #answer(action: Action, channel: string): Promise<boolean> {
+  async #answer(action: Action, channel: string, pattern?: AskedPattern): Promise<boolean> {
     try {
-      return (await withTimeout(this.#ports.authorize(this.#who, action, channel))) === true;
+      const more = pattern === undefined ? [] : [pattern];
+      return (await withTimeout(this.#ports.authorize(this.#who, action, channel, ...more))) === true;
     } catch (error) {
       if (error instanceof HalodError) throw error;
       this.#ports.warn(`authorize failed for ${action} ${JSON.stringify(channel)}: ${(error as Error).message}`);

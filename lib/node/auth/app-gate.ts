@@ -145,7 +145,7 @@ function userNameOf(user: unknown): string {
 }
 
 /** One request may name a thousand channels, so it must not send the app all questions at once. */
-async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
+export async function askAll(channels: readonly string[], ask: (channel: string) => Promise<unknown>): Promise<void> {
   // all calls of `work` take their next channel from the same iterator
   const remaining = channels.values();
   const work = async (): Promise<void> => {

@@ -14,7 +14,7 @@ import { HalodError } from '../../wire/errors.js';
 import type { Fields } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
-import type { AppAction, ClientIdentity, Embedding, Who } from '../embedding.js';
+import type { AppAction, AskedPattern, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
 import { readText } from '../read-text.js';
 import { readAnswer } from './app-answer.js';
@@ -75,7 +75,12 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     return identity;
   };
 
-  readonly authorize = async ({ user, info }: Who, action: AppAction, channel: string): Promise<boolean> => {
+  readonly authorize = async (
+    { user, info }: Who,
+    action: AppAction,
+    channel: string,
+    pattern?: AskedPattern,
+  ): Promise<boolean> => {
     const headers = this.#apiKey === '' ? {} : { authorization: `Bearer ${this.#apiKey}` };
     const askedAt = performance.now();
     await this.#waitToAsk(user);
@@ -83,7 +88,9 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       // the client has already received a timeout, so do not ask
       if (performance.now() - askedAt > TIMEOUTS.appAnswerMs)
         throw new HalodError('timeout', 'the application is too slow');
-      return (await this.#ask({ action, channel, user, info }, headers, readDecision)) !== null;
+      const answer = await this.#ask({ action, channel, pattern: pattern && true, user, info }, headers, readDecision);
+      if (answer?.['allowAll'] === true) pattern?.allowAll();
+      return answer !== null;
     } finally {
       // this queue is made for sessions; here its items are the functions that send the questions
       const sendNext = this.#waitingDecisions.take()?.session;

@@ -10,6 +10,7 @@ import type { Access } from '../auth/authenticator.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet } from '../http/request.js';
 import { checkNotDraining } from '../http/subscribe.js';
 import type { NodeContext } from '../node-context.js';
+import { SocketReads } from '../patterns/socket-reads.js';
 import { closeCodeOf, frameOf, serverFrame } from '../transports/frames.js';
 import { startPositionsOf } from '../transports/start-positions.js';
 import { type OpenedSocket, WebSocketConnection, type WebSocketDoor } from '../transports/websocket.js';
@@ -68,6 +69,8 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   readonly #framing: 'ws-json' | 'ws-msgpack';
   /** Null once the client is being identified. */
   #upgrade: Upgrade | null;
+  /** Null until the client reads a pattern. */
+  #patternReads: SocketReads | null = null;
 
   constructor(opened: OpenedSocket, upgrade: Upgrade) {
     super(opened);
@@ -109,6 +112,8 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   }
 
   protected handle(message: ClientMessage): void {
+    if (message.type === 'history' && message.match !== undefined) return this.#readPattern(message);
+    if (message.type === 'subscribe') this.context.mistakes.noteChannel(message.channel);
     if (message.type !== 'refresh') return this.request(message);
     if (!this.context.authenticator.acceptsTokens) return;
     this.renew(
@@ -116,6 +121,21 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
       ({ grants }) => this.session?.regrant(grants),
       (refusal) => this.send({ type: 'error', error: refusal.toBody() }),
     );
+  }
+
+  #readPattern(request: ClientMessageOf<'history'>): void {
+    if (this.session === null) return;
+    this.#patternReads ??= new SocketReads(this.session, this.context, (answer, bytes) => this.send(answer, bytes));
+    this.#patternReads.read(request);
+  }
+
+  get patterns(): readonly string[] {
+    return this.#patternReads?.patterns ?? [];
+  }
+
+  protected override endSession(): void {
+    this.#patternReads?.close();
+    super.endSession();
   }
 
   #connect(upgrade: Upgrade, connect: Partial<ClientMessageOf<'connect'>>): void {

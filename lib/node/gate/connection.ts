@@ -93,14 +93,16 @@ export abstract class ClientConnection
     }
   }
 
-  send(message: ServerMessage): void {
+  /** `chargedBytes`: what an answer counts as in the quotas, if not its size. */
+  send(message: ServerMessage, chargedBytes?: number): void {
     if (this.isClosed) return;
     this.#newestValues?.onMessage(message);
     this.context.userLog.onSent(this.#user, message);
     const queuedBefore = this.queuedBytes;
     try {
       this.writeMessage(message);
-      if (message.type === 'history' || message.type === 'presence') this.chargeAnswer(this.queuedBytes - queuedBefore);
+      if (message.type === 'history' || message.type === 'presence')
+        this.chargeAnswer(chargedBytes ?? this.queuedBytes - queuedBefore);
     } catch (error) {
       this.onUnexpectedError(error);
     }

@@ -13,7 +13,7 @@ export interface CallSpec {
   readonly path: string;
   readonly summary: string;
   readonly query?: readonly QueryName[];
-  /** `channel` in the query is required, and is not a list. */
+  /** `channel` in the query is not a list, and is required unless the call also takes `match`. */
   readonly hasOneChannel?: true;
   readonly body?: CallSpec['answer'];
   /** The HTTP status of success; 200 if absent. */
@@ -166,11 +166,21 @@ const SAMPLE = object({
   memory: COUNT,
   history: NUMBER,
 });
+const STATES = object({
+  state: {
+    type: 'object',
+    additionalProperties: { type: 'object' },
+    description: 'with `match`: the values of each channel',
+  },
+  'base64?': { type: 'object', additionalProperties: list(TEXT) },
+  position: TEXT,
+});
 const STREAM = { media: ['text/event-stream', 'application/x-ndjson'] };
+const GAPS = list(object({ channel: TEXT, reason: TEXT, 'position?': TEXT }));
 const POLLED = {
   messages: list(MESSAGE),
   gap: FLAG,
-  'gaps?': list(object({ channel: TEXT, reason: TEXT })),
+  'gaps?': GAPS,
   'ended?': list(TEXT),
   'presence?': list(ANYTHING),
   'next?': list(TEXT),
@@ -191,14 +201,14 @@ const CALLS_BY_PATH = {
     method: 'GET',
     path: '/v1/subscribe',
     summary: 'read channels as a stream; Last-Event-ID resumes it',
-    query: ['channel', 'after', 'last', 'moves', 'presence'],
+    query: ['channel', 'match', 'after', 'last', 'moves', 'presence'],
     answer: STREAM,
   },
   poll: {
     method: 'GET',
     path: '/v1/poll',
     summary: 'wait for messages; send the position of the answer as `after` in the next call',
-    query: ['channel', 'after', 'last', 'wait', 'presence'],
+    query: ['channel', 'match', 'after', 'last', 'wait', 'presence'],
     answer: object({ ...POLLED, position: TEXT }),
   },
   subscribeByBody: {
@@ -228,6 +238,7 @@ const CALLS_BY_PATH = {
       'deleted?': list(object({ id: { type: ['string', 'null'] }, position: TEXT })),
       'edited?': list(MESSAGE),
       'more?': { ...FLAG, description: 'another page of the state follows' },
+      'gaps?': { ...GAPS, description: 'only with `match`' },
     }),
   },
   state: {
@@ -542,9 +553,9 @@ function byQuery(spec: CallSpec, ...more: QueryName[]): CallSpec {
 
 export const CALLS = {
   ...CALLS_BY_PATH,
-  historyByQuery: byQuery(CALLS_BY_PATH.history),
+  historyByQuery: byQuery(CALLS_BY_PATH.history, 'match', 'wait'),
   deleteByQuery: byQuery({ ...CALLS_BY_PATH.deleteHistory, summary: 'delete one message or, without id, all' }, 'id'),
-  stateByQuery: byQuery(CALLS_BY_PATH.state),
+  stateByQuery: { ...byQuery(CALLS_BY_PATH.state, 'match'), answer: { anyOf: [CALLS_BY_PATH.state.answer, STATES] } },
   presenceByQuery: byQuery(CALLS_BY_PATH.presence),
   locateByQuery: byQuery(CALLS_BY_PATH.locate),
 } as const;

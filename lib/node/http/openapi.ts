@@ -36,7 +36,7 @@ function operationOf(operationId: string, spec: CallSpec): unknown {
   const names = path.startsWith('/v1/') ? [...query, ...COMMON_QUERY] : [];
   const inQuery = names.map((name) =>
     name === 'channel' && hasOneChannel
-      ? { name, in: 'query', required: true, schema: { type: 'string' } }
+      ? { name, in: 'query', required: !query.includes('match'), schema: { type: 'string' } }
       : { name, in: 'query', schema: QUERY[name] },
   );
   const refusal = { 'application/json': { schema: { $ref: '#/components/schemas/Error' } } };

@@ -29,6 +29,7 @@ import { describeNode, describeUser } from './hello.js';
 import { INSPECTION_CALLS, type InspectionCall } from './inspection-calls.js';
 import { Metrics } from './metrics.js';
 import { openApiOf } from './openapi.js';
+import { servePattern } from './patterns.js';
 import { publish } from './publish.js';
 import {
   afterFrom,
@@ -297,11 +298,13 @@ export class Router {
       throw new HalodError('method-not-allowed', `${call.target.path} takes GET, POST`);
     }
     if (call.target.query.has('hello')) return this.#hello(call);
+    if (call.target.query.has('match')) return this.#pattern('subscribe', call);
     subscribe(await this.#admitReader(call), this.#context);
   }
 
   async #poll(call: Call): Promise<void> {
     if (call.target.query.has('hello')) return this.#hello(call);
+    if (call.target.query.has('match')) return this.#pattern('poll', call);
     const json = await longPoll(await this.#admitReader(call), this.#context);
     if (json !== null) this.#answer(call, () => json);
   }
@@ -328,7 +331,13 @@ export class Router {
     return { request, response, target, access, channels, body, keeper: this.#keeper };
   }
 
+  async #pattern(kind: Parameters<typeof servePattern>[0], call: Call): Promise<void> {
+    const access = await this.#admit(call);
+    await servePattern(kind, { ...call, access, keeper: this.#keeper }, this.#context);
+  }
+
   async #history(call: Call): Promise<void> {
+    if (call.target.query.has('match')) return this.#pattern('history', call);
     const access = await this.#admit(call);
     const channel = await this.#authorizeChannel(call, access);
     const limit = wholeNumber(call.target.query, 'limit', LIMITS.historyMessagesMax) ?? LIMITS.historyMessagesDefault;
@@ -344,6 +353,7 @@ export class Router {
   }
 
   async #state(call: Call): Promise<void> {
+    if (call.target.query.has('match')) return this.#pattern('state', call);
     const access = await this.#admit(call);
     const channel = await this.#authorizeChannel(call, access);
     const json = await stateJson(await readState(this.#context, channel, call.quotas));

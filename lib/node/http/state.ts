@@ -7,7 +7,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 
 /** The answer is written at once, which blocks the event loop for longer the larger it is. */
-const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
+export const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
 
 /** @throws HalodError `too-large` */
 export async function stateJson({ entries, position, gap }: HistoryResult): Promise<string> {

@@ -54,7 +54,7 @@ export function subscribe(reader: Reader, context: NodeContext): void {
   const lastEventId = request.headers['last-event-id'];
   // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
   const after = (typeof lastEventId === 'string' && lastEventId) || (afterFrom(target.query) ?? 'now');
-  const reading = parseReadRequest(reader, after);
+  const reading = parseReadRequest(reader, after, context);
   checkServing(context);
   checkNotDraining(context);
   if (redirect(reader, context)) return;
@@ -78,7 +78,7 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
   // a poll ends when its token expires, and the next one needs a new token
   const validMs = Math.max(0, access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
   const waitMs = Math.min(wantedMs, pollWaitMaxMs, validMs);
-  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now');
+  const reading = parseReadRequest(reader, afterFrom(target.query) ?? 'now', context);
   checkServing(context);
   if (redirect(reader, context)) return null;
   const allowance = admit(reader, 'poll', context);
@@ -93,7 +93,11 @@ export async function longPoll(reader: Reader, context: NodeContext): Promise<st
 }
 
 /** Counts the reader towards the limits of its address and user. @throws HalodError `too-many` */
-function admit({ response, access, keeper }: Reader, kind: 'connection' | 'poll', context: NodeContext): Allowance {
+export function admit(
+  { response, access, keeper }: Pick<Reader, 'response' | 'access' | 'keeper'>,
+  kind: 'connection' | 'poll',
+  context: NodeContext,
+): Allowance {
   const { req: request, socket } = response;
   // if the client disconnected while its token was being checked, no `close` event will release the allowance
   if (response.destroyed) throw new HalodError('bad-request', 'the connection was closed');
@@ -106,9 +110,10 @@ function admit({ response, access, keeper }: Reader, kind: 'connection' | 'poll'
   return allowance;
 }
 
-function parseReadRequest(reader: Reader, after: After): ReadRequest {
+function parseReadRequest(reader: Reader, after: After, { mistakes }: NodeContext): ReadRequest {
   const { target, access, body } = reader;
   const channels = [...reader.channels];
+  for (const channel of channels) mistakes.noteChannel(channel);
   if (access.user !== '') channels.push(`@${access.user}`);
   if (channels.length === 0) throw new HalodError('bad-channel', 'a channel, a user or a token is missing');
   const positions = new StreamPositions(channels);
@@ -124,7 +129,7 @@ function parseReadRequest(reader: Reader, after: After): ReadRequest {
 }
 
 /** The default is `text/event-stream`, which curl and browsers can show. */
-function framingFor(accept = '*/*'): 'sse' | 'ndjson' {
+export function framingFor(accept = '*/*'): 'sse' | 'ndjson' {
   const type = preferredType(accept, ['text/event-stream', 'application/x-ndjson']);
   if (type !== undefined) return type === 'text/event-stream' ? 'sse' : 'ndjson';
   throw new HalodError('not-acceptable', 'subscribe supports text/event-stream and application/x-ndjson');

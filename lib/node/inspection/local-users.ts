@@ -1,6 +1,7 @@
 /** What this node knows of users: their connections, and what has lately gone wrong for them. */
 import { whyRefused } from '../../core/access/refusal-reason.js';
 import type { Core } from '../../core/node.js';
+import { Selection } from '../../core/patterns/selection.js';
 import type { Session } from '../../core/session/session.js';
 import { COST } from '../../core/slices.js';
 import type { ConnectionInfo, UserFigures, UserIncident } from '../../wire/inspection.js';
@@ -59,17 +60,21 @@ export class LocalUsers {
     for (const session of sessions.ofUser(user).filter(isClient).slice(0, CONNECTIONS_MAX)) {
       const readers = session.readers();
       const reader = readers.find((each) => each.channel === channel);
+      const { patterns = [] } = session.sink;
+      const names = [...readers.map((each) => each.channel), ...patterns];
       connections.push({
         node,
         transport: session.sink instanceof ClientConnection ? session.sink.transport : 'poll',
         ageMs: Math.round(slices.now - Math.min(slices.now, ...readers.map(({ attachedAt }) => attachedAt))),
-        channels: readers.slice(0, Math.max(0, channelsLeft)).map((each) => each.channel),
+        channels: names.slice(0, Math.max(0, channelsLeft)),
         backlog: backlogOf(session),
-        isSubscribed: reader !== undefined,
+        isSubscribed:
+          reader !== undefined ||
+          patterns.some((match) => new Selection({ names: [match], isLiteral: false }).includes(channel)),
         isCatchingUp: reader?.state === 'catching',
         refusal: this.#refusalOf(session, channel),
       });
-      channelsLeft -= readers.length;
+      channelsLeft -= names.length;
       yield COST.update + readers.length * COST.glance;
     }
     const poll = this.#log.pollOf(user);

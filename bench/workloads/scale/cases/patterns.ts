@@ -1,0 +1,171 @@
+/** What patterns cost: publishes that match none, deliveries, and readers that resume over many channels. */
+import { once } from 'node:events';
+import { WebSocket } from 'ws';
+import type { PageAnswer } from '../../../../lib/wire/pattern-pages.js';
+import type { Figure } from '../../../harness/figures.js';
+import { until } from '../../../torture/harness/cluster.js';
+import type { ScaleBed } from '../bed.js';
+import type { ScaleCase } from '../case.js';
+import { publishAll, SHORT_TEXT } from '../history.js';
+
+const MATCH = 'job:*';
+const PATTERNS_PER_SOCKET = 100;
+const PUBLISHES = 200_000;
+const DELIVERY = { readers: 200, batch: 20, pauseMs: 10 } as const;
+const TOGETHER = { readers: 1_000, pages: 3 } as const;
+const PAUSE_MAX_MS = 50;
+const DEADLINE_MS = 120_000;
+
+/** A client that only counts its messages. It does not parse pages, which would take much longer than sending them. */
+class CountingReader {
+  count = 0;
+  readonly #socket: WebSocket;
+  /** By `ref`. */
+  readonly #patterns: { readonly match: string; pagesLeft: number }[] = [];
+
+  private constructor(url: string) {
+    this.#socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws?relay=1`);
+    this.#socket.on('message', (frame: Buffer) => this.#onFrame(frame));
+  }
+
+  static async open(bed: ScaleBed, count: number): Promise<CountingReader[]> {
+    const { urls } = bed.cluster;
+    const readers: CountingReader[] = [];
+    for (let i = 0; i < count; i++) {
+      readers.push(new CountingReader(urls[i % urls.length]!));
+      await once(readers[i]!.#socket, 'open');
+      readers[i]!.#socket.on('error', () => undefined);
+    }
+    return readers;
+  }
+
+  get isDone(): boolean {
+    return this.#patterns.every(({ pagesLeft }) => pagesLeft === 0);
+  }
+
+  subscribe(channel: string): void {
+    this.#socket.send(JSON.stringify({ type: 'subscribe', channel }));
+  }
+
+  read(match: string, after: string, pages = Number.POSITIVE_INFINITY): void {
+    this.#ask(this.#patterns.push({ match, pagesLeft: pages }) - 1, after);
+  }
+
+  close(): void {
+    this.#socket.terminate();
+  }
+
+  #ask(ref: number, after: string): void {
+    this.#socket.send(JSON.stringify({ type: 'history', ref, match: this.#patterns[ref]!.match, after, wait: 4 }));
+  }
+
+  #onFrame(frame: Buffer): void {
+    for (let at = frame.indexOf('"time":'); at >= 0; at = frame.indexOf('"time":', at + 1)) this.count++;
+    const head = frame.toString('latin1', 0, 200);
+    if (head.startsWith('{"type":"error"')) throw new Error(head);
+    const ref = Number(/^\{"type":"history","ref":(\d+)/.exec(head)?.[1] ?? -1);
+    if (ref < 0 || --this.#patterns[ref]!.pagesLeft === 0) return;
+    this.#ask(ref, /"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
+  }
+}
+
+async function positionNow(bed: ScaleBed): Promise<string> {
+  return (await bed.call<PageAnswer>('GET', `/v1/poll?match=${MATCH}&wait=0`)).position;
+}
+
+export const unmatchedPublishes: ScaleCase = {
+  name: 'unmatched',
+  title: 'Publishes that match no pattern',
+  unit: 'publish',
+  sizeName: 'patterns',
+  usualSize: 1_000,
+  nodes: 1,
+  async run(bed, size) {
+    const publish = async () =>
+      (await publishAll(bed, PUBLISHES, (i) => ({ channel: `room:${i % 1_000}`, data: SHORT_TEXT }))).length;
+    // fills the histories, so that all measurements trim them
+    await publish();
+    const after = await positionNow(bed);
+    let measurement = await bed.measure(publish);
+    const without = measurement.microsPerUnit;
+    const figures: Figure[] = [];
+    const readers = await CountingReader.open(bed, size / PATTERNS_PER_SOCKET);
+    for (const some of [readers.slice(0, 1), readers.slice(1)]) {
+      for (const reader of some)
+        for (let i = 0; i < PATTERNS_PER_SOCKET; i++) reader.read(`shop:${readers.indexOf(reader)}:${i}:*`, after);
+      // the readers ask again every four seconds, which is no cost of the publishes
+      measurement = await bed.measure(publish, 8_000);
+      const name = `cost with ${figures.length === 0 ? PATTERNS_PER_SOCKET : size} patterns ÷ without`;
+      figures.push({ name, value: measurement.microsPerUnit / without, unit: '×', goalMax: 1.03 });
+    }
+    for (const reader of readers) reader.close();
+    return { ...measurement, figures };
+  },
+};
+
+export const patternDeliveries: ScaleCase = {
+  name: 'pattern',
+  title: `Deliveries to ${DELIVERY.readers} readers of a pattern`,
+  unit: 'delivery',
+  sizeName: 'messages',
+  usualSize: 2_000,
+  nodes: 3,
+  async run(bed, size) {
+    const measure = async (begin: (reader: CountingReader) => void) => {
+      const readers = await CountingReader.open(bed, DELIVERY.readers);
+      for (const reader of readers) begin(reader);
+      const measurement = await bed.measure(async () => {
+        for (let sent = 0; sent < size; sent += DELIVERY.batch) {
+          await publishAll(bed, DELIVERY.batch, () => ({ channel: 'job:1', data: SHORT_TEXT }));
+          await new Promise((resolve) => setTimeout(resolve, DELIVERY.pauseMs));
+        }
+        await until('all readers have all messages', DEADLINE_MS, () => readers.every(({ count }) => count === size));
+        return size * readers.length;
+      });
+      for (const reader of readers) reader.close();
+      return measurement;
+    };
+    const plain = await measure((reader) => reader.subscribe('job:1'));
+    const after = await positionNow(bed);
+    const measurement = await measure((reader) => reader.read(MATCH, after));
+    const value = measurement.microsPerUnit / plain.microsPerUnit;
+    return { ...measurement, figures: [{ name: 'cost ÷ that of a plain delivery', value, unit: '×', goalMax: 1.5 }] };
+  },
+};
+
+export const resumedPattern: ScaleCase = {
+  name: 'resumed',
+  title: 'A pattern is resumed over many channels with one message each',
+  unit: 'channel',
+  sizeName: 'channels',
+  usualSize: 10_000,
+  nodes: 3,
+  async run(bed, size) {
+    const after = await positionNow(bed);
+    await publishAll(bed, size, (i) => ({ channel: `job:${i}`, data: SHORT_TEXT }));
+    const [single, ...many] = await CountingReader.open(bed, 1 + TOGETHER.readers);
+    const alone = await bed.measure(async () => {
+      single!.read(MATCH, after);
+      await until('the reader has all messages', DEADLINE_MS, () => single!.count === size);
+      return size;
+    });
+    single!.close();
+    // only the first pages, because all of them would be 20 GB
+    const together = await bed.measure(async () => {
+      for (const reader of many) reader.read(MATCH, after, TOGETHER.pages);
+      await until('all readers have their pages', DEADLINE_MS, () => many.every(({ isDone }) => isDone));
+      return size;
+    });
+    for (const reader of many) reader.close();
+    const figures = [
+      { name: 'longest turn with one reader', value: alone.longestTurnMs, unit: 'ms', goalMax: PAUSE_MAX_MS },
+      {
+        name: `longest turn with ${many.length} readers`,
+        value: together.longestTurnMs,
+        unit: 'ms',
+        goalMax: PAUSE_MAX_MS,
+      },
+    ];
+    return { ...alone, figures };
+  },
+};

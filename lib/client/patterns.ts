@@ -1,0 +1,93 @@
+/** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
+import type { WireMessage } from '../wire/client.js';
+import { HalodError } from '../wire/errors.js';
+import { checkPattern, type PageAnswer, type PageRequest } from '../wire/pattern-pages.js';
+import { PatternReader, pause } from '../wire/pattern-reader.js';
+import type { PatternOptions } from '../wire/queries.js';
+import type { ClientCore } from './core/core.js';
+import { CLIENT_LIMITS } from './core/limits.js';
+import type { ClientState } from './core/ports.js';
+import { checkOptions } from './options.js';
+import type { PatternSubscription } from './pattern-subscription.js';
+
+export { hintAtPatterns } from '../wire/pattern-pages.js';
+
+/** A client asks for at most 100 pages a second over all its patterns, a tenth of a user's default `--user-message-rate`. */
+const PACE_MS = 10;
+const TOKEN_CHECK_MS = 50;
+
+export interface PatternCalls {
+  readonly client: {
+    readonly state: ClientState;
+    on(event: 'state', listener: (state: ClientState) => void): unknown;
+    off(event: 'state', listener: (state: ClientState) => void): unknown;
+  };
+  readonly core: Pick<ClientCore, 'token'>;
+  query(request: PageRequest): Promise<PageAnswer>;
+  isForApplication(message: WireMessage): boolean;
+  /** Called when a subscription that `ready()` waits for has become active or was closed. */
+  onActive(): void;
+}
+
+/** The number of each client's open subscriptions to patterns. */
+const counts = new WeakMap<object, number>();
+
+export function runPattern(
+  subscription: PatternSubscription,
+  options: PatternOptions,
+  calls: PatternCalls,
+): PatternReader {
+  const { client } = calls;
+  let isActive = false;
+  const reader = new PatternReader(subscription, {
+    ask: (request) => ask(request, calls, isActive),
+    emit: (event, value) => subscription['emit'](event, value),
+    hasListener: (event) => subscription['hasListener'](event),
+    isForApplication: calls.isForApplication,
+    paceMs: () => PACE_MS * counts.get(client)!,
+  });
+  const onState = (state: ClientState): void => {
+    if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));
+    else if (state.state === 'connected' && isActive)
+      subscription['emit']('subscribed', { position: subscription.position! });
+  };
+  const onSettled = (): void => {
+    if (!isActive) calls.onActive();
+    isActive = true;
+  };
+  counts.set(client, (counts.get(client) ?? 0) + 1);
+  client.on('state', onState);
+  subscription.on('subscribed', onSettled).on('close', () => {
+    counts.set(client, counts.get(client)! - 1);
+    client.off('state', onState);
+    onSettled();
+  });
+  try {
+    checkOptions(options, ['after', 'state']);
+    checkPattern(subscription.match);
+    if (counts.get(client)! > CLIENT_LIMITS.patternsMax)
+      throw new HalodError('too-many', `a client may read at most ${CLIENT_LIMITS.patternsMax} patterns`);
+    onState(client.state);
+    reader.start(options);
+  } catch (error) {
+    reader.end(error as Error);
+  }
+  return reader;
+}
+
+/** Tries once with a new token if the old one has expired, or may have been issued before the user got access. */
+async function ask(request: PageRequest, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
+  const { token } = core;
+  try {
+    return await query(request);
+  } catch (error) {
+    const { code } = error as HalodError;
+    // an older node ignores `match`, and misses the channel
+    if (request.match && (code === 'bad-channel' || code === 'not-found'))
+      throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
+    const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
+    if (!mayHelp || !token.request()) throw error;
+    while (token.isAwaited) await pause(TOKEN_CHECK_MS);
+    return query(request);
+  }
+}

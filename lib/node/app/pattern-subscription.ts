@@ -1,0 +1,76 @@
+/** A subscription of the app in whose process the node runs to all channels that match a pattern. */
+import { EventEmitter } from 'node:events';
+import { historyAnswer } from '../../core/history/history-answer.js';
+import { ALL_GRANTS } from '../../core/session/grants.js';
+import type { WireMessage } from '../../wire/client.js';
+import { wireMessageOf } from '../../wire/codec-client.js';
+import type { PageAnswer, PageRequest } from '../../wire/pattern-pages.js';
+import { PatternReader } from '../../wire/pattern-reader.js';
+import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
+import { readHistory } from '../core-queries.js';
+import type { NodeContext } from '../node-context.js';
+import { readPageOrState } from '../patterns/pages.js';
+
+const PACE_MS = 2;
+
+type Events<T> = { [Name in keyof PatternEvents<T>]: [event: PatternEvents<T>[Name]] };
+
+/** `T` is the type of the data in these channels, which is not checked. */
+export class AppPatternSubscription<T = unknown>
+  extends EventEmitter<Events<T>>
+  implements AsyncIterable<WireMessage<T>>
+{
+  readonly match: string;
+  /** With the option `state`: by channel, the newest value of each key. It is always the same map. */
+  readonly state: PatternState = new Map();
+  /** The position after the last message that the app has received; undefined until the event `subscribed`. */
+  position: string | undefined;
+  closed = false;
+  readonly #reader: PatternReader;
+  readonly #ended = new AbortController();
+
+  /** `serving` resolves once the node serves. */
+  constructor(match: string, options: PatternOptions, serving: () => Promise<NodeContext>) {
+    super();
+    this.match = match;
+    this.#reader = new PatternReader(this, {
+      ask: async (request) => this.#ask(request, await serving()),
+      emit: (event, value) => this.#emit(event, value),
+      hasListener: (event) => this.listenerCount(event) > 0,
+      isForApplication: () => true,
+      paceMs: () => PACE_MS,
+    });
+    (this as EventEmitter).on('newListener', () => this.#reader.wake());
+    this.#reader.start(options);
+  }
+
+  close(): void {
+    this.#reader.end();
+    this.#ended.abort();
+  }
+
+  /** Ends when the subscription is closed. A later loop continues where this one stopped. */
+  [Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
+    return this.#reader[Symbol.asyncIterator]() as AsyncIterableIterator<WireMessage<T>>;
+  }
+
+  async #ask({ channel, match, after = 'now', wait = 0 }: PageRequest, context: NodeContext): Promise<PageAnswer> {
+    if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
+    const client = { user: '', grants: ALL_GRANTS, firstConnectedAt: Date.now() };
+    const page = await readPageOrState({ context, client, match, signal: this.#ended.signal }, after, wait * 1_000);
+    return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
+  }
+
+  #emit(event: keyof PatternEvents, value: unknown): boolean {
+    // `emit` would throw an error that has no listener
+    if (this.listenerCount(event) === 0) return false;
+    try {
+      (this as EventEmitter).emit(event, value);
+    } catch (error) {
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
+    return true;
+  }
+}

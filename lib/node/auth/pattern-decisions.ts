@@ -1,0 +1,48 @@
+/**
+ * What an app allows one client that reads patterns. An app that knows nothing of patterns takes `*` for a name, so after a plain
+ * yes it is also asked about each channel that has something for the client.
+ */
+import { remember } from '../../wire/remember.js';
+import type { AskedPattern } from '../embedding.js';
+
+/** A refusal is kept briefly, or each message of a busy channel would cause a question. */
+const REFUSAL_MS = 5_000;
+const PATTERNS_MAX = 128;
+const CHANNELS_MAX = 10_000;
+
+type Ask = (name: string, pattern?: AskedPattern) => Promise<boolean>;
+
+export class PatternDecisions {
+  /** The app was asked no earlier than this, in milliseconds since 1970. */
+  readonly since = Date.now();
+  readonly #ask: Ask;
+  /** Whether the app has allowed all channels of each pattern that it has allowed. */
+  readonly #patterns = new Map<string, boolean>();
+  /** True, or when the app refused the channel. */
+  readonly #channels = new Map<string, true | number>();
+
+  constructor(ask: Ask) {
+    this.#ask = ask;
+  }
+
+  /** `some`: the app decides about each channel. @throws HalodError if the app does not answer */
+  async aboutPattern(match: string): Promise<'all' | 'some' | 'none'> {
+    let allowsAll = this.#patterns.get(match);
+    if (allowsAll === undefined) {
+      allowsAll = false;
+      if (!(await this.#ask(match, { allowAll: () => (allowsAll = true) }))) return 'none';
+      remember(this.#patterns, match, allowsAll, PATTERNS_MAX);
+    }
+    return allowsAll ? 'all' : 'some';
+  }
+
+  /** @throws HalodError if the app does not answer */
+  async allowsChannel(channel: string): Promise<boolean> {
+    let known = this.#channels.get(channel);
+    if (known === undefined || (known !== true && performance.now() > known + REFUSAL_MS))
+      known = (await this.#ask(channel)) || performance.now();
+    this.#channels.delete(channel);
+    remember(this.#channels, channel, known, CHANNELS_MAX);
+    return known === true;
+  }
+}

@@ -1,0 +1,113 @@
+/** `?match=` on the calls that read: a stream, a poll, a page of history, or the state. */
+import { rateError } from '../../core/session/request-costs.js';
+import { encodeBase64 } from '../../wire/base64.js';
+import { historyJson } from '../../wire/codec-client.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+import { CLOCK_SKEW_MS } from '../auth/tokens.js';
+import { areInDebt, type Quota } from '../limits/quota.js';
+import type { NodeContext } from '../node-context.js';
+import { type PatternReading, readPage, readPageOrState, readStatePage } from '../patterns/pages.js';
+import { PatternEventStream } from '../patterns/stream.js';
+import { afterFrom, wholeNumber } from './request.js';
+import { sendJson } from './respond.js';
+import { ANSWER_BYTES_MAX } from './state.js';
+import { admit, checkNotDraining, checkServing, framingFor, type Reader } from './subscribe.js';
+
+export interface PatternCall extends Omit<Reader, 'channels' | 'body'> {
+  readonly quotas: readonly Quota[];
+  /** What follows the path of the route. */
+  readonly rest: string | null;
+}
+
+/** @throws HalodError */
+export async function servePattern(
+  kind: 'subscribe' | 'poll' | 'history' | 'state',
+  call: PatternCall,
+  context: NodeContext,
+): Promise<void> {
+  const { request, response, target, access, quotas } = call;
+  const [match = '', ...more] = target.query.getAll('match');
+  const hasOther = ['channel', 'before', 'presence'].some((name) => target.query.has(name));
+  if (more.length > 0 || hasOther || call.rest !== null || request.method === 'POST')
+    throw new HalodError(
+      'bad-request',
+      'match is one pattern, read with GET, and without a channel, before or presence',
+    );
+  checkServing(context);
+  const closed = new AbortController();
+  response.on('close', () => closed.abort());
+  const reading = { context, client: access, match, signal: closed.signal };
+  if (kind === 'subscribe') return stream(call, reading);
+  if (kind === 'state') return sendJson(response, 200, await stateJson(reading, quotas));
+  const json = await pageJson(kind, call, reading);
+  if (areInDebt(quotas)) throw rateError();
+  for (const quota of quotas) quota.spend(0, json.length);
+  sendJson(response, 200, json);
+}
+
+async function stream(call: PatternCall, reading: PatternReading): Promise<void> {
+  const { request, response, target, access } = call;
+  const { context } = reading;
+  const framing = framingFor(request.headers.accept);
+  // EventSource reconnects with its original URL, so Last-Event-ID is newer than the position in the URL
+  const after = String(request.headers['last-event-id'] ?? '') || (afterFrom(target.query) ?? 'now');
+  checkNotDraining(context);
+  if (context.core.balance.isFull) throw context.core.balance.refusal();
+  const allowance = admit(call, 'connection', context);
+  response.on('close', () => allowance.release());
+  // before the headers, so that a refusal has its status
+  const first = await readPage(reading, after, 0);
+  if (!response.destroyed)
+    await new PatternEventStream(response, { framing, access }, allowance, reading).run(after, first);
+}
+
+async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: PatternReading): Promise<string> {
+  const { query } = call.target;
+  const [defaultS, maxS] =
+    kind === 'poll' ? [TIMEOUTS.pollWaitMs / 1_000, TIMEOUTS.pollWaitMaxMs / 1_000] : [0, PATTERN_WAIT_S];
+  // the wait ends when the token expires
+  const validMs = Math.max(0, call.access.grants.expiresAt + CLOCK_SKEW_MS - Date.now());
+  const waitMs = Math.min((wholeNumber(query, 'wait', maxS) ?? defaultS) * 1_000, validMs);
+  const limit = wholeNumber(query, 'limit', LIMITS.patternPageMax);
+  if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
+  const allowance = admit(call, 'poll', reading.context);
+  const read = kind === 'poll' ? readPage : readPageOrState;
+  return historyJson(await read(reading, afterFrom(query) ?? 'now', waitMs, limit).finally(() => allowance.release()));
+}
+
+/** The position is taken first, so that a reader which goes on from there misses no change. */
+async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Promise<string> {
+  const { position } = await readPage(reading, 'now', 0);
+  const channels = new Map<string, Map<string, string>>();
+  const base64: Record<string, string[]> = Object.create(null);
+  let bytes = 0;
+  for (let after: string | undefined = 'state'; after !== undefined; ) {
+    if (areInDebt(quotas)) throw rateError();
+    const page = await readStatePage(reading, after);
+    for (const { entry } of page.messages) {
+      const { channel, key = '', data } = entry;
+      const values = channels.get(channel) ?? new Map<string, string>();
+      channels.set(channel, values);
+      const json = typeof data === 'string' ? data : `"${encodeBase64(data)}"`;
+      if (json === 'null' || entry.hidden) values.delete(key);
+      else values.set(key, `${JSON.stringify(key)}:${json}`);
+      if (typeof data !== 'string') base64[channel] = [...(base64[channel] ?? []), key];
+      bytes += channel.length + key.length + json.length;
+    }
+    if (bytes > ANSWER_BYTES_MAX)
+      throw new HalodError(
+        'too-large',
+        'the state is too large for one answer; read it in pages, from history with after=state',
+      );
+    after = page.more && page.position;
+  }
+  for (const quota of quotas) quota.spend(0, bytes);
+  const state = [...channels]
+    .filter(([, values]) => values.size > 0)
+    .map(([channel, values]) => `${JSON.stringify(channel)}:{${[...values.values()].join()}}`);
+  const rest = { ...(Object.keys(base64).length > 0 && { base64 }), position };
+  return `{"state":{${state.join()}},${JSON.stringify(rest).slice(1)}`;
+}

@@ -1,0 +1,56 @@
+/** Decides whether a client may read a pattern, and which of its channels. */
+import type { ClientAccess } from '../../core/access/revocations.js';
+import { isForApps, maySubscribe } from '../../core/session/grants.js';
+import { HalodError } from '../../wire/errors.js';
+import { AppDecisions } from '../auth/app-decisions.js';
+import { askAll } from '../auth/app-gate.js';
+import type { PatternDecisions } from '../auth/pattern-decisions.js';
+import type { NodeContext } from '../node-context.js';
+
+/**
+ * Resolves with those of the channels that the client may read now.
+ * @throws HalodError if it may not read the pattern
+ */
+export async function allowedOf(
+  client: ClientAccess,
+  match: string,
+  channels: Iterable<string>,
+  context: NodeContext,
+): Promise<Set<string>> {
+  const { permissions } = context.core;
+  const allowed = new Set(channels);
+  const { decisions } = client.grants;
+  let decided = client;
+  if (decisions instanceof AppDecisions) {
+    if (permissions.hasOutdatedDecisions(withDecisions(client, decisions.patterns))) decisions.forgetPatterns();
+    const { patterns } = decisions;
+    // no client may read the channels of apps or of other users, whatever `authorize` says
+    const mayAsk = !isForApps(match) && !match.startsWith('@') && maySubscribe(client.grants, '', match);
+    const scope = mayAsk ? await patterns.aboutPattern(match) : 'none';
+    if (scope === 'none') throw refusal(client, match, context);
+    if (scope === 'some')
+      await askAll([...allowed], async (channel) => (await patterns.allowsChannel(channel)) || allowed.delete(channel));
+    decided = withDecisions(client, patterns);
+    if (patterns !== decisions.patterns || permissions.hasOutdatedDecisions(decided))
+      throw new HalodError('unavailable', 'the application has to be asked again; try again');
+  }
+  permissions.checkNotRevoked(client);
+  // without the user's name, because a user named `*` does not own `@*`
+  const isGranted = maySubscribe(client.grants, match.includes('*') ? '' : client.user, match);
+  if (!isGranted || !permissions.maySubscribe(decided, match)) throw refusal(client, match, context);
+  for (const channel of allowed) if (!permissions.maySubscribe(decided, channel)) allowed.delete(channel);
+  return allowed;
+}
+
+/** A kick ends no subscription to a pattern, so it holds for as long as the client lives, even if the app is asked again. */
+function withDecisions(client: ClientAccess, { since }: PatternDecisions): ClientAccess {
+  const { user, grants, firstConnectedAt } = client;
+  const decisions = { allowedAt: () => Math.min(since, firstConnectedAt), firstAskedAt: since };
+  return { user, firstConnectedAt, grants: { ...grants, decisions } };
+}
+
+function refusal(client: ClientAccess, match: string, { core, userLog }: NodeContext): HalodError {
+  const error = core.permissions.refuseReading(client, match);
+  userLog.onRefusal(client.user, 'subscribe', match, error);
+  return error;
+}

@@ -1,0 +1,132 @@
+/** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
+import type { ClientAccess } from '../../core/access/revocations.js';
+import type { PatternStatePage } from '../../core/patterns/questions.js';
+import type { PatternPage } from '../../core/patterns/reads.js';
+import type { PatternGap } from '../../wire/client.js';
+import { HistoryMessage } from '../../wire/codec-client.js';
+import type { Entry } from '../../wire/entry.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { checkPattern, type PageAnswer } from '../../wire/pattern-pages.js';
+import { formatPlace } from '../../wire/pattern-position.js';
+import type { PatternItem } from '../../wire/patterns.js';
+import { query } from '../core-queries.js';
+import type { NodeContext } from '../node-context.js';
+import { allowedOf } from './access.js';
+
+const STATE = /^state(?:$|-)/;
+/** A cursor of the core may end with the channel at which the next page begins. */
+const CURSOR_CHANNEL = /^\S+ \S+ (.+)$/s;
+
+export interface PatternReading {
+  readonly context: NodeContext;
+  readonly client: ClientAccess;
+  readonly match: string;
+  /** Withdraws a read that waits. */
+  readonly signal: AbortSignal;
+}
+
+export interface ReadPage extends PageAnswer {
+  readonly messages: readonly HistoryMessage[];
+}
+
+/** All readers of an item share its message, and so its JSON. */
+const messages = new WeakMap<PatternItem, HistoryMessage>();
+
+/** `after` may also be `state`, or the position of a page of the state. @throws HalodError */
+export function readPageOrState(
+  reading: PatternReading,
+  after: string,
+  waitMs: number,
+  limit?: number,
+): Promise<ReadPage> {
+  return STATE.test(after) ? readStatePage(reading, after) : readPage(reading, after, waitMs, limit);
+}
+
+/** @throws HalodError */
+export async function readPage(
+  reading: PatternReading,
+  after: string,
+  waitMs: number,
+  limit: number = LIMITS.patternPageMax,
+): Promise<ReadPage> {
+  const { context, client, match } = reading;
+  checkPattern(match);
+  await allowedOf(client, match, [], context);
+  const from = after === 'now' && waitMs > 0 ? (await readItems(reading, after, 0, 1)).position : after;
+  const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
+  const channels = items.map(({ channel }) => channel).filter((channel) => channel !== '');
+  const allowed = await allowedOf(client, match, channels, context);
+  const shown: HistoryMessage[] = [];
+  const gaps: PatternGap[] = [];
+  for (const item of items) {
+    const { channel, entry, gap } = item;
+    if (channel !== '' && !allowed.has(channel)) continue;
+    if (entry === undefined) gaps.push({ channel, reason: gap, position: formatPlace(item) });
+    else shown.push(messageOf(item, entry));
+  }
+  context.stats.deliveries += shown.length;
+  for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
+  return { messages: shown, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
+}
+
+function messageOf(item: PatternItem, entry: Entry): HistoryMessage {
+  let message = messages.get(item);
+  if (message === undefined) {
+    message = new HistoryMessage(entry, formatPlace(item));
+    messages.set(item, message);
+  }
+  return message;
+}
+
+async function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
+  const { context, match, signal } = reading;
+  const choice = { names: [match], isLiteral: false };
+  let abort!: () => void;
+  try {
+    return await query<PatternPage>(context, (answer) => {
+      if (signal.aborted) throw readerGone();
+      const read = { choice, after, limit, waitMs };
+      const withdraw = context.core.many(({ reads }) => reads.read(read, answer), context.now());
+      abort = () => {
+        withdraw();
+        answer({ ok: false, error: readerGone().toBody() });
+      };
+      signal.addEventListener('abort', abort);
+    });
+  } finally {
+    if (abort !== undefined) signal.removeEventListener('abort', abort);
+  }
+}
+
+/** @throws HalodError */
+export async function readStatePage(reading: PatternReading, after: string): Promise<ReadPage> {
+  const { context, client, match, signal } = reading;
+  checkPattern(match);
+  await allowedOf(client, match, [], context);
+  const choice = { names: [match], isLiteral: false };
+  const shown: HistoryMessage[] = [];
+  for (let cursor = after.replace(STATE, ''); !signal.aborted; ) {
+    const { entries, next } = await query<PatternStatePage>(context, (answer) =>
+      context.core.many(({ questions }) => questions.state(choice, cursor, answer), context.now()),
+    );
+    const named = CURSOR_CHANNEL.exec(next ?? '')?.slice(1) ?? [];
+    const allowed = await allowedOf(client, match, [...entries.map(({ channel }) => channel), ...named], context);
+    for (const entry of entries) if (allowed.has(entry.channel)) shown.push(new HistoryMessage(entry));
+    if (next === undefined) return { messages: shown, position: '', gap: false };
+    // a cursor must not tell the reader the name of a channel that it may not read
+    if (named.every((channel) => allowed.has(channel)))
+      return { messages: shown, position: `state-${next}`, gap: false, more: true };
+    cursor = next;
+  }
+  throw readerGone();
+}
+
+function readerGone(): HalodError {
+  return new HalodError('bad-request', 'the connection was closed');
+}
+
+/** The bytes of the messages that were published before this time. Like missed messages, they count towards the reader's limits. */
+export function bytesBefore({ messages }: ReadPage, time: number): number {
+  return messages.reduce((sum, message) => (message.time < time ? sum + message.json.length : sum), 0);
+}

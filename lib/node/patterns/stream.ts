@@ -1,0 +1,79 @@
+/** A pattern as server-sent events or NDJSON. Its session gives it the limits, revocations and drain of any other stream. */
+import type { ServerResponse } from 'node:http';
+import { setTimeout } from 'node:timers/promises';
+import { StreamPositions } from '../../core/session/stream-positions.js';
+import type { ServerMessage } from '../../wire/client.js';
+import { HistoryMessage } from '../../wire/codec-client.js';
+import { itemsOf, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
+import type { Allowance } from '../limits/quotas.js';
+import { sseBlock, streamFrame } from '../transports/frames.js';
+import { StreamConnection, type StreamRequest } from '../transports/stream.js';
+import { bytesBefore, type PatternReading, type ReadPage, readPage } from './pages.js';
+
+/** The pause between pages. It is also how often a stream that has to wait checks whether it may go on. */
+const PAUSE_MS = 10;
+const RETRY_MS = 250;
+
+export class PatternEventStream extends StreamConnection {
+  readonly #reading: PatternReading;
+  readonly #since = Date.now();
+
+  constructor(
+    response: ServerResponse,
+    request: Pick<StreamRequest, 'framing' | 'access'>,
+    allowance: Allowance,
+    reading: PatternReading,
+  ) {
+    const noChannels = { positions: new StreamPositions([]), starts: new Map(), presence: new Map() };
+    const place = { after: 'now', hasMismatchedPosition: false, relay: true, movable: false };
+    super(response, { ...request, ...noChannels, ...place }, allowance, reading.context);
+    this.#reading = reading;
+  }
+
+  get patterns(): readonly string[] {
+    return [this.#reading.match];
+  }
+
+  /** The session reads the user's own channel, which is no part of this stream. */
+  override entry(): void {}
+
+  override send(message: ServerMessage): void {
+    if (!('channel' in message)) super.send(message);
+  }
+
+  /** Sends the first page, which follows `after`, and then all others until the stream is closed. */
+  async run(after: string, first: ReadPage): Promise<void> {
+    const position = after === 'now' ? first.position : after;
+    this.#write('subscribed', position, JSON.stringify({ type: 'subscribed', match: this.#reading.match, position }));
+    let written = this.#writePage(first, position);
+    while (!this.isClosed) {
+      await setTimeout(PAUSE_MS);
+      if (this.isBehind || this.isInDebt) continue;
+      try {
+        written = this.#writePage(await readPage(this.#reading, written, PATTERN_WAIT_S * 1_000), written);
+      } catch (error) {
+        const refusal = this.context.boundary.handleError(error);
+        if (refusal.retry) await setTimeout(RETRY_MS, undefined, { ref: false });
+        else this.closeWith(refusal);
+      }
+    }
+  }
+
+  /** Returns the position after the page. */
+  #writePage(page: ReadPage, after: string): string {
+    for (const item of itemsOf(page)) {
+      if (item instanceof HistoryMessage) this.#write('', item.position, item.json);
+      else this.#write('gap', item.position, JSON.stringify({ type: 'gap', ...item }));
+    }
+    const { position, messages, gap } = page;
+    if (messages.length === 0 && !gap && position !== after)
+      this.#write('position', position, JSON.stringify({ type: 'position', position }));
+    this.chargeAnswer(bytesBefore(page, this.#since));
+    return position;
+  }
+
+  #write(event: string, position: string, json: string): void {
+    if (!this.isClosed)
+      this.push(streamFrame(this.transport === 'sse' ? sseBlock(event, position, json) : `${json}\n`));
+  }
+}

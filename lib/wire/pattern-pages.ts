@@ -1,0 +1,45 @@
+/** What a reader of a pattern asks its node, and what it gets: the same over WebSocket, over HTTP and in the app's process. */
+import type { ClientMessageOf, PatternGap } from './client.js';
+import { checkName } from './names.js';
+import { comparePlaces, parsePlace } from './pattern-position.js';
+import { PUBLIC_LIMITS } from './public-limits.js';
+import type { History } from './queries.js';
+
+/** A node holds a client's request for a page for at most this many seconds, which is well within the client's time for a query. */
+export const PATTERN_WAIT_S = 4;
+
+/** Without `match` it asks about one channel; with it, `channel` is ''. */
+export type PageRequest = Pick<ClientMessageOf<'history'>, 'channel' | 'match' | 'after' | 'wait'>;
+
+/** `messages` has entries of every kind, as a stream has. In a page of the state, `position` is the `after` of the next page. */
+export interface PageAnswer extends Pick<History, 'messages' | 'position' | 'gap' | 'more'> {
+  readonly gaps?: readonly PatternGap[];
+}
+
+/** @throws HalodError `bad-channel` */
+export function checkPattern(match: unknown): asserts match is string {
+  checkName(match, PUBLIC_LIMITS.channelBytesMax, 'bad-channel', 'match');
+}
+
+export function comparePositions(a: string, b: string): number {
+  return comparePlaces(parsePlace(a), parsePlace(b));
+}
+
+/** The messages and gaps of a page in one list, in the order of their positions. */
+export function itemsOf({ messages, gaps }: PageAnswer): readonly (PageAnswer['messages'][number] | PatternGap)[] {
+  return gaps ? [...messages, ...gaps].sort((a, b) => comparePositions(a.position, b.position)) : messages;
+}
+
+export function starHint(channel: string): string {
+  const name = JSON.stringify(channel);
+  return `${name} is read as the name of one channel; for a pattern use { match: ${name} }, ?match= or --match`;
+}
+
+let hasHinted = false;
+
+/** Warns of the first subscription of this process to a name that looks like a pattern. */
+export function hintAtPatterns(channel: string): void {
+  if (hasHinted || !channel.includes('*')) return;
+  hasHinted = true;
+  console.warn('halod: %s', starHint(channel));
+}
