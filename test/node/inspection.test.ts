@@ -189,6 +189,22 @@ test('a slow reader is behind, also after it was disconnected for it', async (t)
   t.regex(sentence(after), /^behind: "snail" was disconnected N s ago for reading too slowly/);
 });
 
+test('a redirect is no disconnect, and a refusal at the second door is listed like any other', async (t) => {
+  const nodes = await startCluster(t, 2, { centrifugo: true, ...SECURE });
+  const away = nodes.find(({ core }) => !core.homeOf('@bob').self)!;
+  const token = await tokenOf('bob', { channels: [] });
+  await new TestSocket(t, `${away.url}/v1/ws?token=${token}`).waitForClose();
+  await until(() => away.stats.webSockets === 0);
+  const other = await new TestSocket(t, `${away.url}/connection/websocket`).opened();
+  other.send({ id: 1, connect: { token } });
+  await until(() => other.frames.length > 0);
+  other.send({ id: 2, subscribe: { channel: 'news' } });
+  await until(() => other.frames.length > 1);
+  const { refusals, disconnects } = await away.userInfo('bob');
+  t.like(refusals, [{ channel: 'news', code: 'forbidden', count: 1 }]);
+  t.deepEqual(disconnects, []);
+});
+
 test('a gap is listed with its reason', async (t) => {
   const node = await startNode(t, { history: 1 });
   const { position } = await node.publish('room', 1);

@@ -40,7 +40,8 @@ export abstract class ClientConnection
   protected wantsHeartbeats = false;
   /** Ticks of the pinger since the last message or heartbeat. */
   #quietTicks = 0;
-  #isEndLogged = false;
+  /** From the start of the session, which may already close the connection, until a reason is logged. */
+  #mustLogEnd = false;
 
   constructor(context: NodeContext, allowance: Allowance) {
     super(context.writes);
@@ -68,6 +69,7 @@ export abstract class ClientConnection
     const { context } = this;
     const { user, grants, firstConnectedAt, info } = access;
     this.#user = user;
+    this.#mustLogEnd = true;
     const request = { user, address, grants, firstConnectedAt, info, ...place };
     this.#session = context.core.openSession(this, request, context.now());
     context.expiry.add(this, access);
@@ -135,8 +137,8 @@ export abstract class ClientConnection
 
   /** Keeps the first reason for which the connection of an identified client ends. `why`: a close code, or a word. */
   logEnd(why: number | string, reason: string): void {
-    if (this.#isEndLogged || this.#session === null) return;
-    this.#isEndLogged = true;
+    if (!this.#mustLogEnd) return;
+    this.#mustLogEnd = false;
     this.context.userLog.onDisconnect(this.#user, why, reason);
   }
 
