@@ -163,6 +163,7 @@ function patternsOver(transport: 'websocket' | 'poll'): Enter {
         void follow(match, first)
           .catch(() => undefined)
           .then(() => (wasStopped = true));
+        if (first && !socket) await until(() => node.stats.polls > 0, 'the waiting poll');
         return first !== undefined;
       },
       received: () => received,

@@ -75,7 +75,13 @@ async function pageJson(kind: 'poll' | 'history', call: PatternCall, reading: Pa
   if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
   const allowance = admit(call, 'poll', reading.context);
   const read = kind === 'poll' ? readPage : readPageOrState;
-  return historyJson(await read(reading, afterFrom(query) ?? 'now', waitMs, limit).finally(() => allowance.release()));
+  reading.context.stats.polls++;
+  try {
+    return historyJson(await read(reading, afterFrom(query) ?? 'now', waitMs, limit));
+  } finally {
+    reading.context.stats.polls--;
+    allowance.release();
+  }
 }
 
 /** The position is taken first, so that a reader which goes on from there misses no change. */
