@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import random
 import socket
 import threading
@@ -33,6 +34,12 @@ _ANSWER_MAX_S = 20
 # Nodes keep an id taken for two minutes, and for 4,096 messages. After that it may belong to a new message.
 _ID_TAKEN_MS = 120_000
 _IDS_MAX = 1_000
+# A worker waits this long for messages, and so notices within this time that it should stop.
+_WORK_WAIT_S = 2
+# Handlers begin only in this first share of a lease, so that what is done is acknowledged in time.
+_BEGIN_SHARE = 0.1
+# Fewer failures in a row are not reported, because they are normal when a node leaves.
+_FAILURES_TO_REPORT = 5
 # The position before a channel's first message.
 _BEGINNING = "1~"
 # What the network, or a proxy that answers in place of a node, may raise.
@@ -155,6 +162,23 @@ class Halod:
                 delays = _delays()
             time.sleep(next(delays))
 
+    def consume(
+        self,
+        name: str,
+        handler: Callable[[Message], object],
+        *,
+        limit: int = 100,
+        on_gap: Callable[[str | None, str], object] | None = None,
+        on_error: Callable[[Exception, Message | None], object] | None = None,
+        stop: threading.Event | None = None,
+        **settings: Any,
+    ) -> None:
+        """Creates the group, and works for it until `stop` is set. `settings`: `match` or `channels`, and `lease`.
+
+        A message is acknowledged when `handler` returns. Without `on_error` and `on_gap`, errors and gaps are logged.
+        """
+        _Worker(self, name, handler, on_gap, on_error, stop or threading.Event()).run(settings, limit)
+
     def _events(self, url: str, reader: _Reader) -> Generator[_Event, None, None]:
         """The events of one stream. They end if another attempt may succeed."""
 
@@ -193,14 +217,14 @@ class Halod:
                 if not untried:
                     raise
 
-    def _open(self, url: str, timeout: float, body: object = None) -> HTTPResponse:
+    def _open(self, url: str, timeout: float, body: object = None, method: str | None = None) -> HTTPResponse:
         headers = {"Accept": "text/event-stream, application/json", "Content-Type": "application/json"}
         key = self._key() if callable(self._key) else self._key
         if key:
             headers["Authorization"] = f"Bearer {key}"
         data = None if body is None else json.dumps(body).encode()
         try:
-            return cast(HTTPResponse, urlopen(Request(url, data, headers), timeout=timeout))
+            return cast(HTTPResponse, urlopen(Request(url, data, headers, method=method), timeout=timeout))
         except HTTPError as answer:
             with answer:
                 try:
@@ -213,6 +237,101 @@ class Halod:
     def _move_on(self, failed: str) -> None:
         """Puts the node last, also if several threads report it."""
         self._urls = sorted(self._urls, key=lambda url: url == failed)
+
+
+class _Worker:
+    """Fetches the messages of a group in batches, handles one at a time, and acknowledges them."""
+
+    def __init__(
+        self,
+        halod: Halod,
+        name: str,
+        handler: Callable[[Message], object],
+        on_gap: Callable[[str | None, str], object] | None,
+        on_error: Callable[[Exception, Message | None], object] | None,
+        stop: threading.Event,
+    ) -> None:
+        self._halod, self._name, self._handler = halod, name, handler
+        self._on_gap, self._on_error, self._stop = on_gap, on_error, stop
+
+    def run(self, settings: dict[str, Any], limit: int) -> None:
+        self._call("PUT", "", settings)
+        while not self._stop.is_set():
+            try:
+                batch = self._call("POST", "/next", {"limit": limit, "wait": _WORK_WAIT_S})
+            except HalodError as error:
+                if error.code != "not-found":
+                    raise
+                # the group was deleted, or a cluster without a disk has started again
+                self._call("PUT", "", settings)
+                self._report_gap(None, "reset")
+                continue
+            if batch and (batch["messages"] or "gaps" in batch):
+                self._work(batch)
+
+    def _work(self, batch: Any) -> None:
+        began = time.monotonic()
+        done: list[int] = []
+        # by channel, because the messages after a failed one must wait for it
+        failed: dict[str, int] = {}
+        for gap in batch.get("gaps", []):
+            self._report_gap(gap["channel"], gap["reason"])
+        try:
+            for i, message in enumerate(batch["messages"]):
+                if self._stop.is_set() or (i > 0 and time.monotonic() - began > _BEGIN_SHARE * batch["lease"]):
+                    break
+                if message["channel"] in failed:
+                    continue
+                try:
+                    self._handler(message)
+                    done.append(i)
+                except Exception as error:
+                    failed[message["channel"]] = i
+                    self._report(error, message)
+        finally:
+            # also after Ctrl-C
+            body = {"receipt": batch["receipt"], "done": done, "failed": list(failed.values())}
+            is_acknowledged = False
+            with suppress(HalodError):
+                is_acknowledged = self._call("POST", "/ack", body, began + batch["lease"]) is not None
+            if not is_acknowledged or time.monotonic() > began + batch["lease"]:
+                self._report(HalodError("timeout", "messages were not acknowledged within the lease, and may come again"))
+
+    def _call(self, method: str, path: str, body: dict[str, Any], until: float | None = None) -> Any:
+        """Tries until the time `until`, or without it until the worker should stop, and then returns None."""
+        halod, delays, failures = self._halod, _delays(), 0
+        while True:
+            url = halod._urls[0]
+            try:
+                target = f"{url}/v1/groups/{quote(self._name, safe='')}{path}"
+                with halod._open(target, body.get("wait", 0) + _SUSPECT_S, body, method) as answer:
+                    return json.load(answer)
+            except _BROKEN as error:
+                failure = HalodError("unreachable", f"no node answers at {url}: {error}", retry=True)
+            except HalodError as error:
+                if not error.retry:
+                    raise
+                failure = error
+            halod._move_on(url)
+            failures += 1
+            if failures == _FAILURES_TO_REPORT:
+                self._report(failure)
+            time.sleep(min(next(delays), _WORK_WAIT_S))
+            if self._stop.is_set() if until is None else time.monotonic() > until:
+                return None
+
+    def _report_gap(self, channel: str | None, reason: str) -> None:
+        if self._on_gap:
+            self._on_gap(channel, reason)
+        else:
+            self._report(HalodError("gap", f"messages of {channel or 'its channels'} are missing, for the reason {reason!r}"))
+
+    def _report(self, error: Exception, message: Message | None = None) -> None:
+        if self._on_error:
+            self._on_error(error, message)
+        else:
+            where = f", message {message['id']} of {message['channel']}" if message else ""
+            logging.getLogger("halod").error("group %s%s: %s", self._name, where, error, exc_info=error if message else None)
 
 
 class _Event(TypedDict):

@@ -172,6 +172,13 @@ withListOptions(program.command('users'), 'connections or backlog')
     process.exitCode = await runUsers(user, options);
   });
 
+withCommonOptions(program.command('groups'))
+  .description('list the groups of workers, with the messages that each has not acknowledged')
+  .action(async (options: CommonOptions) => {
+    const { runGroups } = await import('./groups.js');
+    process.exitCode = await runGroups(options);
+  });
+
 withCommonOptions(program.command('why'))
   .description('say why a user does or does not get the messages of a channel')
   .argument('<USER>', 'the user')

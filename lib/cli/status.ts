@@ -1,9 +1,10 @@
-/** `halod status`: shows the nodes and sources of a cluster, as one node sees them. */
+/** `halod status`: shows the nodes, sources and groups of a cluster, as one node sees them. */
 
 import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { EXIT } from './failure.js';
+import { formatGroups, getGroups } from './groups.js';
 import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
 import type { Rates } from './rates.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getCluster } from './request.js';
@@ -13,14 +14,16 @@ const BAR_COLUMNS = 72;
 
 export async function runStatus(options: CommonOptions): Promise<number> {
   const cluster = await getCluster(options);
-  // older nodes lack the call, and it needs the API key
+  // older nodes lack these calls, and they need the API key
   const { sources } = await call<{ sources: SourceStatus[] }>(options, '/v1/sources').catch(() => ({ sources: [] }));
+  const groups = await getGroups(options).catch(() => []);
   if (options.json) {
-    printJson(sources.length === 0 ? cluster : { ...cluster, sources });
+    printJson({ ...cluster, ...(sources.length > 0 && { sources }), ...(groups.length > 0 && { groups }) });
     return EXIT.done;
   }
   for (const line of formatStatus(cluster)) printLine(line);
   if (sources.length > 0) for (const line of ['', ...formatSources(sources)]) printLine(line);
+  if (groups.length > 0) for (const line of ['', ...formatGroups(groups)]) printLine(line);
   return EXIT.done;
 }
 

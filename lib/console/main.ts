@@ -3,6 +3,7 @@ import type { ClusterInfo } from '../core/api.js';
 import type { SourceStatus } from '../node/sources/status.js';
 import { apiKey, get, RefusedCall, setApiKey } from './api.js';
 import { openChannel, openChannels } from './channels.js';
+import { openGroups } from './groups.js';
 import { type HealthNote, healthOf } from './health.js';
 import { openOverview, openSources } from './overview.js';
 import { byId, element, show } from './text.js';
@@ -20,6 +21,7 @@ const VIEWS = new Map<string, OpenView>([
   ['channel', openChannel],
   ['users', openUsers],
   ['user', openUser],
+  ['groups', openGroups],
   ['sources', openSources],
 ]);
 

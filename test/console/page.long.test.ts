@@ -37,6 +37,22 @@ testWithChromium('the overview charts the cluster without the internet, and mark
   await page.locator('#health', { hasText: 'This node does not answer' }).waitFor();
 });
 
+testWithChromium('a tab shows the groups of workers, and their lag', async (t) => {
+  const node = await startNode(t, { console: true });
+  const worker = node.consume('billing', { match: 'order:*' }, () => {});
+  await worker.ready();
+  await worker.close();
+  await node.publish('order:1', 'paid');
+  const { page, errors } = await open(t, `${node.url}/console`);
+  await page.setViewportSize(PHONE);
+  await page.click('nav >> text=Groups');
+  await page.locator('#groups tr', { hasText: 'billing' }).locator('[data-label="lag"]', { hasText: '1' }).waitFor();
+  t.false(await scrollsSideways(page));
+  await page.click('#groups a');
+  await page.locator('#list', { hasText: 'order:1' }).waitFor();
+  t.deepEqual(errors, []);
+});
+
 testWithChromium('the keyboard leads from the channels to a reader, and names and data stay text', async (t) => {
   const node = await startNode(t, { console: true });
   const [user, channel] = [`${HTML}#?`, `room/${HTML}&${'x'.repeat(100)}`];

@@ -1,6 +1,7 @@
 /** The HTTP calls about groups of workers, at real nodes. */
 import test from 'ava';
 import type { Node } from '../../lib/node/node.js';
+import { run } from '../cli/running.js';
 import { startWithGap } from './group-with-gap.js';
 import { call, post, startCluster, startNode, until, within } from './running.js';
 
@@ -30,6 +31,26 @@ test('each call works at any node', async (t) => {
   t.like((await call(a, PATH)).body, { lag: 0, leased: 0 });
   await call(c, PATH, { method: 'DELETE' });
   t.deepEqual([(await next(a)).error.code, (await call(b, '/v1/groups')).body], ['not-found', { groups: [] }]);
+});
+
+test('the owner of a group has its metrics, and commands show its lag', async (t) => {
+  const nodes = (await startCluster(t, 2)) as [Node, Node];
+  const metrics = async () =>
+    (await Promise.all(nodes.map((node) => call(node, '/metrics')))).flatMap(
+      ({ body }) => body.match(/^halod_group.*/gm) ?? [],
+    );
+  await put(nodes[0], { match: 'order:*' });
+  await publish(nodes[0], 'a1', 'b1');
+  await next(nodes[1], { limit: 1 });
+  t.deepEqual(await metrics(), [
+    'halod_group_lag{group="work"} 2',
+    'halod_group_leased{group="work"} 1',
+    'halod_group_set_aside_total{group="work"} 0',
+  ]);
+  for (const command of ['groups', 'status'])
+    t.regex((await run([command, '--node', nodes[0].url])).stdout, /^work +2 +1 +0 +\S+ +order:\*$/m);
+  await call(nodes[0], PATH, { method: 'DELETE' });
+  t.deepEqual(await metrics(), []);
 });
 
 test('indexes refer to the messages, and gaps count as done', async (t) => {

@@ -33,6 +33,21 @@ const ALERTS: readonly (readonly [
     'warning',
   ],
   ['HalodKeysNearlyFull', 'halod_keys_memory_ratio', 'halod_keys_memory_ratio > 0.75', '5m', 'warning'],
+  ['HalodGroupBehind', 'halod_group_lag', 'max by (group) (halod_group_lag) > 10000', '10m', 'warning'],
+  [
+    'HalodGroupWithoutWorkers',
+    'halod_group_leased',
+    'halod_group_leased == 0 and halod_group_lag > 0',
+    '5m',
+    'warning',
+  ],
+  [
+    'HalodGroupSetAside',
+    'halod_group_set_aside_total',
+    'increase(halod_group_set_aside_total[10m]) > 0',
+    '0m',
+    'warning',
+  ],
   ['HalodDiskSlow', 'halod_disk_sync_seconds', 'halod_disk_sync_seconds > 1', '2m', 'warning'],
 ];
 
@@ -46,7 +61,8 @@ export function readMetrics(operations: string): Metric[] {
     const [, names, help, investigateWhen] = row.split('|').map((cell) => cell.trim());
     return [...names!.matchAll(/`(\w+)(?:\{(\w+)\})?`/g)].map(([, name, label]) => ({
       name: name!,
-      labels: label === undefined ? [] : [label],
+      // the table is made from a node without groups, which does not show their label
+      labels: name!.startsWith('halod_group_') ? ['group'] : label === undefined ? [] : [label],
       help: help!.replaceAll('`', ''),
       investigateWhen: investigateWhen!.replaceAll('`', ''),
     }));

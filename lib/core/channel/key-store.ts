@@ -2,9 +2,11 @@
  * The keys of all channels on this node. When retention removes a keyed entry from its channel, a copy of it is kept here. Kept
  * entries go to peers, the journal and backups before the logs of their slot, so a node that holds a log has all its values.
  */
+
 import { type Entry, idToDelete } from '../../wire/entry.js';
 import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
+import { GROUP_PREFIX } from '../../wire/groups.js';
 import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
 import { COST, type Slices, type Work } from '../slices.js';
@@ -53,6 +55,7 @@ export class KeyStore {
   /** The slots that have keys. */
   readonly #slots = new Map<Slot, SlotKeys>();
   readonly #withBound = new Set<Keys>();
+  readonly #ofGroups = new Set<Keys>();
   readonly #withAge = new Set<Keys>();
   readonly #nearlyFull = new Set<Keys>();
   /** Kept entries that remove their key, in the order in which they were kept. */
@@ -87,6 +90,11 @@ export class KeyStore {
 
   get isNearlyFull(): boolean {
     return this.#reservedBytes >= this.reservedBytesMax * NEARLY_FULL_SHARE;
+  }
+
+  /** The channels in which groups of workers are stored. */
+  get ofGroups(): ReadonlySet<Keys> {
+    return this.#ofGroups;
   }
 
   /** Channels that will soon have as many keys as they may. */
@@ -271,6 +279,7 @@ export class KeyStore {
     const keys = new Keys(channel, slot, this.limitsOf(channel));
     this.#channels.set(channel, keys);
     if (keys.limits.keyAge !== undefined) this.#withAge.add(keys);
+    if (channel.startsWith(GROUP_PREFIX)) this.#ofGroups.add(keys);
     if (!this.#slots.has(slot)) this.#slots.set(slot, { channels: new Set(), kept: new Set() });
     this.#slots.get(slot)!.channels.add(keys);
     return keys;
@@ -350,6 +359,7 @@ export class KeyStore {
     this.#count -= keys.count;
     this.#channels.delete(keys.channel);
     this.#withBound.delete(keys);
+    this.#ofGroups.delete(keys);
     this.#withAge.delete(keys);
     this.#nearlyFull.delete(keys);
     const { channels } = this.#slots.get(keys.slot)!;

@@ -1,6 +1,7 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. prom-client is loaded with the first request. */
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { ChannelStats } from '../../core/api.js';
+import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceStatus } from '../sources/status.js';
 import type { Stats } from '../stats.js';
@@ -75,7 +76,7 @@ const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (statu
 
 /** The metrics of halod itself, without those of Node.js. */
 export const METRIC_NAMES: readonly string[] = [
-  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...FROM_SOURCES].map(([name]) => name)),
+  ...new Set([...COUNTERS, ...FROM_CHANNELS, ...FROM_SOURCES, ...GROUP_METRICS].map(([name]) => name)),
   'halod_disk_bytes',
   'halod_disk_sync_seconds',
   'halod_sockets',
@@ -93,6 +94,7 @@ export class Metrics {
   #registry: Promise<Registry> | null = null;
   /** Copies the current values into the registry. */
   #collect: () => void = () => {};
+  #collectGroups = async (): Promise<void> => {};
 
   constructor(context: NodeContext) {
     this.#context = context;
@@ -102,6 +104,7 @@ export class Metrics {
   async render(): Promise<{ readonly text: string; readonly type: string }> {
     this.#registry ??= this.#create();
     const registry = await this.#registry;
+    await this.#collectGroups();
     this.#collect();
     return { text: await registry.metrics(), type: registry.contentType };
   }
@@ -149,6 +152,7 @@ export class Metrics {
     );
     const ready = gauge('halod_ready', '1 while this node serves clients');
     this.#addSources(registry, Counter, Gauge);
+    this.#collectGroups = addGroupMetrics(this.#context, registry, Counter, Gauge);
     this.#collect = () => {
       const { core, stats } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time

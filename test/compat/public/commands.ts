@@ -18,6 +18,7 @@ const COMMANDS = [
   ['state', 'room'],
   ['channels'],
   ['channels', 'room'],
+  ['groups'],
   ['users'],
   ['users', 'bob'],
   ['why', 'bob', 'room'],

@@ -1,0 +1,29 @@
+/** `halod groups`: the groups of workers, and how far behind each is. */
+import type { GroupInfo } from '../wire/groups.js';
+import { EXIT } from './failure.js';
+import { escaped, formatCount, formatTable, printJson, printLine } from './output.js';
+import { type CommonOptions, call } from './request.js';
+
+export async function runGroups(options: CommonOptions): Promise<number> {
+  const groups = await getGroups(options);
+  if (options.json) printJson({ groups });
+  else for (const line of groups.length === 0 ? ['there are no groups'] : formatGroups(groups)) printLine(line);
+  return EXIT.done;
+}
+
+export async function getGroups(options: CommonOptions): Promise<GroupInfo[]> {
+  return (await call<{ groups: GroupInfo[] }>(options, '/v1/groups')).groups;
+}
+
+export function formatGroups(groups: readonly GroupInfo[]): string[] {
+  const figures = ['lag', 'leased', 'set aside'].map((title) => ({ title, align: 'right' as const }));
+  return formatTable(
+    [{ title: 'group' }, ...figures, { title: 'node' }, { title: 'reads' }],
+    groups.map((group) => [
+      escaped(group.name),
+      ...[group.lag, group.leased, group.setAside].map(formatCount),
+      escaped(group.node),
+      escaped('match' in group ? group.match : group.channels.join(', ')),
+    ]),
+  );
+}

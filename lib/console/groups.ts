@@ -1,0 +1,26 @@
+/** The list of the groups of workers. */
+import type { GroupInfo } from '../wire/groups.js';
+import { get } from './api.js';
+import { element, formatNumber, link, show, table } from './text.js';
+import { addressOf, channelLink, joined, type OpenView } from './view.js';
+
+export const openGroups: OpenView = () => async () => {
+  const { groups } = await get<{ groups: GroupInfo[] }>('groups');
+  const rows = groups.map(({ name, node, lag, leased, setAside, ...reads }) => [
+    name,
+    'match' in reads
+      ? link(addressOf('channels', { match: reads.match }), reads.match)
+      : joined(reads.channels.map(channelLink)),
+    element('code.short', node),
+    element(lag > 0 && leased === 0 ? 'span.warn' : 'span', formatNumber(lag)),
+    formatNumber(leased),
+    setAside > 0 ? link(addressOf('channel', { name: `#failed:${name}` }), formatNumber(setAside)) : '0',
+  ]);
+  return () => {
+    show(
+      'groups',
+      table(['group', 'reads', 'node', '>lag', '>leased', '>set aside'], rows, 'There are no groups of workers.'),
+    );
+    show('notice');
+  };
+};

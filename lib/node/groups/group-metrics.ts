@@ -1,0 +1,40 @@
+/** The metrics of the groups that this node owns. Without such a group, nothing is asked. */
+import type { Counter, Gauge, Registry } from 'prom-client';
+import { waitAtMost } from '../../wire/consumer.js';
+import { GROUP_PREFIX, type GroupInfo } from '../../wire/groups.js';
+import type { NodeContext } from '../node-context.js';
+
+/** The lag is counted by all nodes. While one is silent, a scrape gets the last figures, so that it does not time out. */
+const WAIT_MS = 2_000;
+
+export const GROUP_METRICS = [
+  ['halod_group_lag', 'Messages of the group that are not acknowledged', 'lag'],
+  ['halod_group_leased', 'Messages of the group that workers have now', 'leased'],
+  ['halod_group_set_aside_total', 'Messages of the group that kept failing, and were set aside', 'setAside'],
+] as const;
+
+/** Returns a function that brings them up to date. */
+export function addGroupMetrics(
+  context: NodeContext,
+  registry: Registry,
+  counter: typeof Counter,
+  gauge: typeof Gauge,
+) {
+  const metrics = GROUP_METRICS.map(([name, help, field]) => {
+    const options = { name, help, registers: [registry], labelNames: ['group'] };
+    return { metric: name.endsWith('_total') ? new counter(options) : new gauge(options), field };
+  });
+  const latest = new Map<string, GroupInfo>();
+  return async (): Promise<void> => {
+    const { channels } = context.core;
+    const owned = [...channels.store.keys.ofGroups].filter(({ count, slot }) => count > 0 && channels.serves(slot));
+    const names = new Set(owned.map(({ channel }) => channel.slice(GROUP_PREFIX.length)));
+    const asked = [...names].map(async (name) => latest.set(name, await context.groups.info(name)));
+    await waitAtMost(WAIT_MS, Promise.allSettled(asked));
+    for (const name of latest.keys()) if (!names.has(name)) latest.delete(name);
+    for (const { metric, field } of metrics) {
+      metric.reset();
+      for (const [group, info] of latest) metric.inc({ group }, info[field]);
+    }
+  };
+}

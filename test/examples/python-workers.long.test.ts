@@ -1,0 +1,46 @@
+/** `consume` in the Python client. */
+import { testWithPython } from '../needs.js';
+import { startWithGap } from '../node/group-with-gap.js';
+import { call, startCluster, until } from '../node/running.js';
+import { python } from './python.js';
+
+testWithPython('gaps and failures are reported, and a worker that stops acknowledges what it has done', async (t) => {
+  const node = await startWithGap(t);
+  await node.publish('order:d', 'd1');
+  const program = python(
+    t,
+    [node.url],
+    `
+import threading
+stop, got = threading.Event(), []
+def handle(message):
+    got.append(message["data"])
+    if got == ["a2", "b1"]: raise ValueError("no database")
+    if got.count("b1") == 2: stop.set()
+halod.consume("work", handle, match="order:*", stop=stop, on_gap=lambda *gap: say(gap), on_error=lambda e, m: say([str(e), m["data"]]))
+say(got)
+say(raised(lambda: halod.consume("work", handle, channels=["other"])).code)`,
+  );
+  const said = [['order:a', 'size'], ['no database', 'b1'], ['a2', 'b1', 'c1', 'd1', 'b1'], 'exists'];
+  t.deepEqual(await program.ended(), said);
+  t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
+});
+
+testWithPython('a worker goes on at another node when its node is killed', async (t) => {
+  const nodes = await startCluster(t, 3);
+  const worker = nodes[1]!.consume('work', { match: 'order:*' }, () => {});
+  await worker.ready();
+  await worker.close();
+  const code = 'halod.consume("work", lambda m: say(m["data"]), match="order:*", lease=2)';
+  const { said } = python(
+    t,
+    nodes.map(({ url }) => url),
+    code,
+  );
+  await nodes[1]!.publish('order:1', 1);
+  await until(() => said.includes(1));
+  await nodes[0]!.close({ drain: false });
+  await nodes[1]!.publish('order:1', 2);
+  await until(() => said.includes(2));
+  t.deepEqual([...new Set(said)], [1, 2]);
+});
