@@ -11,7 +11,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   profiles: ['swarm'],
   scenarioOf: makeJudgeScenario,
   run: runJudge,
-  describe: ({ scenario: { nodes, timing, options, channels, relay, rests } }) =>
+  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, rests } }) =>
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
       ...channels.map((name, i) => {
@@ -19,6 +19,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
         return `${name} keeps ${messages} messages, ${bytes} bytes`;
       }),
       ...(relay ? ['relay'] : []),
+      ...(hasMany ? ['a pattern and a group'] : []),
       ...(rests ? ['rests'] : []),
     ].join('; '),
   countsOf: ({ scenario, history }) =>

@@ -19,11 +19,15 @@ export class NodeDoor implements Door {
     this.#host = host;
   }
 
+  protected get isRunning(): boolean {
+    return this.#world.hosts[this.#host]!.process !== undefined;
+  }
+
   write(write: Write, done: (answer: WriteAnswer) => void): void {
-    if (this.#world.hosts[this.#host]!.process === undefined) return done(NO_CONNECTION);
+    if (!this.isRunning) return done(NO_CONNECTION);
     const { id, ...item } = itemOf(write);
     const onResult = (result: AppendResult): void =>
-      this.#later(() => done(result.ok ? result : new HalodError(result.code, result.message)));
+      this.later(() => done(result.ok ? result : new HalodError(result.code, result.message)));
     this.call((core, now) => {
       const message = { ...item, user: write.user, explicitId: id ?? core.newId(), publisher: '', seq: 0 };
       core.publish({ ...message, firstTriedAt: now, done: onResult }, now);
@@ -35,7 +39,7 @@ export class NodeDoor implements Door {
       // a page that ends early, before a value that is not committed, is not the whole state
       if (!result.ok || result.value.hasMore) return;
       const texts = historyAnswer(result.value, ({ data }) => textsIn(data)).messages.flat();
-      this.#later(() => done(texts));
+      this.later(() => done(texts));
     };
     this.call((core, now) => core.history(channel, kind === 'state' ? kind : '', READ_LIMIT, answer, now));
   }
@@ -46,10 +50,10 @@ export class NodeDoor implements Door {
     const { process } = world.hosts[this.#host]!;
     const program = process?.program;
     if (!(program instanceof DeliveryNodeProgram)) return;
-    this.#later(() => world.deliver(process!, () => program.withCore(run, world.now + process!.clockOffset)));
+    this.later(() => world.deliver(process!, () => program.withCore(run, world.now + process!.clockOffset)));
   }
 
-  #later(run: () => void): void {
+  protected later(run: () => void): void {
     this.#world.at(this.#world.now + DELAY_MS, run);
   }
 }

@@ -6,11 +6,14 @@ import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
 import { Callers } from '../model/callers.js';
 import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '../model/history.js';
+import { ManyReaders } from '../model/many-readers.js';
 import { judge } from '../model/rules.js';
 import { USERS } from '../model/workload.js';
 import { LAN } from '../network-options.js';
 import { World } from '../world.js';
 import type { ProcessPorts, Program } from '../world-hosts.js';
+import { SeededRandom } from '../world-random.js';
+import { SimulatedManyDoor } from './many-door.js';
 import { NodeDoor } from './node-door.js';
 import {
   type CutKind,
@@ -81,13 +84,17 @@ class JudgeRun {
     for (const host of this.#members) world.at(host * 20, () => world.start(host));
     for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(NODES_MAX + i));
     for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
+    const many = scenario.hasMany ? this.#startMany() : null;
     try {
       world.run(scenario.endsAt + 1);
+      many?.calmDown();
       const isBusy = () => history.outages.some(({ to }) => to === NEVER) || this.#callers.unanswered > 0;
       for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
       if (isBusy())
         this.#violations.push({ rule: 'available', what: 'a call has no answer, or the nodes do not agree' });
+      many?.addReader('start');
       this.#lookAfter(SETTLE_MS);
+      many?.end();
       this.#bringUsersBack();
       if (scenario.rests) this.#rest();
       const limitsOf = (channel: string) => ({
@@ -101,6 +108,21 @@ class JudgeRun {
     }
     if (this.#print) for (const line of describeHistory(history)) this.#print(line);
     return { scenario, violations: this.#violations, hash: world.trace.hash, history };
+  }
+
+  #startMany(): ManyReaders {
+    const [world, { seed, channels, endsAt }] = [this.#world, this.#scenario];
+    const ports = {
+      now: () => this.#time,
+      after: (ms: number, run: () => void) => world.at(world.now + ms, run),
+      door: (number: number) => new SimulatedManyDoor(world, this.#members[number % this.#members.length]!),
+    };
+    const random = new SeededRandom(seed, 11);
+    const many = new ManyReaders(ports, this.#callers.history, random, 'room*', channels);
+    world.at(USERS_START_MS, () => many.addReader('now'));
+    world.at(USERS_START_MS, () => many.addGroup());
+    world.at(random.between(USERS_START_MS, endsAt), () => many.addReader(random.pick(['now', 'start'] as const)));
+    return many;
   }
 
   get #time(): number {

@@ -34,6 +34,8 @@ export interface JudgeScenario {
   readonly channels: readonly string[];
   /** Clients stay at the node that they reach first. */
   readonly relay: boolean;
+  /** A pattern and a group read the channels too. */
+  readonly hasMany: boolean;
   /** Faults and operations, so that a failing run is reduced to those that it needs. */
   readonly faults: readonly Step[];
   readonly endsAt: number;
@@ -87,7 +89,8 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
   if (isFull) steps.push(...boards(random, workload, endsAt));
   steps.sort((a, b) => a.at - b.at);
   const rests = random.chance(isFull ? 0.4 : 0.03);
-  return { seed, profile, nodes, timing, options, channels, relay: random.chance(0.3), faults: steps, endsAt, rests };
+  const [relay, hasMany] = [random.chance(0.3), random.chance(0.25)];
+  return { seed, profile, nodes, timing, options, channels, relay, hasMany, faults: steps, endsAt, rests };
 }
 
 function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { faults: Step[]; endsAt: number } {

@@ -99,7 +99,7 @@ export class Callers {
 
   /** Records the `state` of each subscription as a read. It is only current when the cluster is at rest. */
   readSubscriptions(): void {
-    for (const { user, channel } of this.history.readings.filter(({ endedAt }) => endedAt === NEVER)) {
+    for (const { user, channel } of this.history.readings.filter(({ by, endedAt }) => !by && endedAt === NEVER)) {
       const texts = this.#ports.client(user, channel).stateOf(channel);
       this.addRead({ kind: 'state', by: `the subscription of ${user}`, channel, calledAt: this.#ports.now(), texts });
     }

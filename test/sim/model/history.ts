@@ -48,8 +48,9 @@ export type ReaderEvent = { readonly at: number } & (
   | { readonly type: 'gap' }
 );
 
-/** One subscription of a client of the library, over all its connections. */
+/** One subscription of a client of the library, over all its connections, or what a pattern or a group gets of one channel. */
 export interface ReaderRecord {
+  readonly by?: 'pattern' | 'group';
   readonly user: string;
   readonly channel: string;
   readonly calledAt: number;
@@ -69,6 +70,13 @@ export interface Outage {
   readonly nodes: readonly string[];
   readonly from: number;
   to: number;
+}
+
+/** A worker had messages of this channel, within its lease. */
+export interface Job {
+  readonly channel: string;
+  readonly from: number;
+  readonly to: number;
 }
 
 /** The bytes of history that a node reports. */
@@ -103,6 +111,7 @@ export class UserHistory {
   readonly writes: Write[] = [];
   readonly reads: Read[] = [];
   readonly readings: ReaderRecord[] = [];
+  readonly jobs: Job[] = [];
   readonly outages: Outage[] = [];
   readonly memory: MemorySample[] = [];
 }

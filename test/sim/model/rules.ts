@@ -31,6 +31,7 @@ export const RULES = [
   'delivered-once',
   'no-silent-hole',
   'deletion-reaches-readers',
+  'one-worker',
   'refusal-has-cause',
   'available',
   'within-memory',
@@ -67,7 +68,7 @@ class Judge {
   /** The newest read of each channel's state. */
   readonly #states = new Map<ChannelModel, Read>();
 
-  constructor({ writes: recorded, reads, readings, outages, memory }: UserHistory, settings: Settings) {
+  constructor({ writes: recorded, reads, readings, jobs, outages, memory }: UserHistory, settings: Settings) {
     this.#settings = settings;
     this.#timeline = new Timeline(outages, settings);
     // a refusal says nothing of what the other side of a split has done with an earlier attempt, of the caller or of a node
@@ -86,6 +87,13 @@ class Judge {
       for (const reading of channel.readings) this.#checkReading(channel, reading);
     }
     for (const read of reads) this.#checkRead(read);
+    for (const [channel, own] of byChannel(jobs)) {
+      for (const [i, { from }] of own.entries()) {
+        const isShared = channel !== '' && own.slice(0, i).some(({ to }) => to > from);
+        if (isShared && !this.#timeline.isDivided(from, from))
+          this.#report('one-worker', from, `two workers have ${channel}`);
+      }
+    }
     for (const { node, at, bytes } of memory) {
       const what = `${node} holds ${bytes} bytes`;
       if (bytes > settings.memoryBytes + MEMORY_SLACK_BYTES)
@@ -256,9 +264,16 @@ class Judge {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
         for (const write of this.#shown(event.text, reading.channel, where, reading.calledAt, event.at)) {
+          if (reading.by !== undefined && !received.has(write))
+            this.#checkOrder(channel, where, write, received.keys(), event.at);
           // a retry is a new message once its id is free
           const isNew = write.returnedAt > write.calledAt && !channel.holdsId(write, write.returnedAt);
-          if (received.get(write) === event.id && !isNew && write.kind !== 'edit')
+          if (
+            received.get(write) === event.id &&
+            !isNew &&
+            write.kind !== 'edit' &&
+            !this.#mayRepeat(reading, write, event.at)
+          )
             this.#report('delivered-once', event.at, `${where} got twice`, write);
           received.set(write, event.id);
           screen.set(write, write.target ?? event.id);
@@ -279,11 +294,24 @@ class Judge {
       const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
       if (staysFor(write) || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
     }
-    for (const write of screen.keys()) {
+    for (const write of reading.by === 'group' ? [] : screen.keys()) {
       const deletion = channel.deletionOf(write, NEVER);
       if (deletion !== undefined && staysFor(deletion) && gapAt < deletion.calledAt)
         this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
     }
+  }
+
+  /** A reader of a pattern, or a group, gets a message for the first time at `at`, having got those in `before`. */
+  #checkOrder(channel: ChannelModel, where: string, write: Write, before: Iterable<Write>, at: number): void {
+    if (!channel.stored.includes(write) || this.#timeline.isDivided(write.calledAt, at)) return;
+    const later = [...before].find((other) => channel.isBefore(write, other));
+    if (later !== undefined) this.#report('in-order', at, `${where} got late`, write, later);
+  }
+
+  /** A group repeats messages after any fault, and a pattern after a split, whose sides have each had their own readers. */
+  #mayRepeat({ by }: ReaderRecord, { calledAt }: Write, at: number): boolean {
+    if (by === 'group') return !this.#timeline.isCalm(calledAt, at);
+    return by === 'pattern' && this.#timeline.isDivided(calledAt, at);
   }
 
   #isListed(channel: ChannelModel, write: Write, at: number): boolean {

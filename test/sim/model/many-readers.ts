@@ -1,0 +1,168 @@
+/**
+ * Readers of a pattern and the workers of a group, as apps with plain HTTP are: they keep nothing but a position or a receipt, ask
+ * any node, and ask another if they get no answer. What they get is recorded for each channel, like a subscription's events.
+ */
+import type { WireMessage } from '../../../lib/wire/client.js';
+import type { SeededRandom } from '../world-random.js';
+import { NEVER, type ReaderEvent, type ReaderRecord, textsIn, type UserHistory } from './history.js';
+
+type WithoutTime<E> = E extends unknown ? Omit<E, 'at'> : never;
+
+/** A message or a gap. The `channel` of a gap for all channels is ''. */
+export interface SeenItem {
+  readonly channel: string;
+  readonly position: string;
+  readonly events: readonly WithoutTime<ReaderEvent>[];
+}
+
+/** The calls to one node. `done` gets undefined after an error, and may never be called. */
+export interface ManyDoor {
+  readPattern(match: string, after: string, done: (page?: { items: SeenItem[]; position: string }) => void): void;
+  putGroup(match: string, done: (isStored?: true) => void): void;
+  next(limit: number, done: (batch?: { items: SeenItem[]; receipt: string }) => void): void;
+  acknowledge(receipt: string, done: (isStored?: true) => void): void;
+}
+
+export interface ManyPorts {
+  now(): number;
+  after(ms: number, run: () => void): void;
+  /** Any whole number stands for some node. */
+  door(number: number): ManyDoor;
+}
+
+/** Doors create the group with this lease, and let calls wait this long for messages. */
+export const LEASE_MS = 4_000;
+export const WAIT_MS = 2_000;
+const ATTEMPT_MS = WAIT_MS + 2_000;
+const RETRY_MS = 200;
+const WORKERS = 2;
+
+export class ManyReaders {
+  readonly #ports: ManyPorts;
+  readonly #history: UserHistory;
+  readonly #random: SeededRandom;
+  readonly #match: string;
+  readonly #channels: readonly string[];
+  readonly #readings: ReaderRecord[] = [];
+  #node = 0;
+  /** Readers no longer pause, and workers no longer crash. */
+  #isCalm = false;
+  #hasEnded = false;
+
+  /** `channels`: all that match. */
+  constructor(
+    ports: ManyPorts,
+    history: UserHistory,
+    random: SeededRandom,
+    match: string,
+    channels: readonly string[],
+  ) {
+    this.#ports = ports;
+    this.#history = history;
+    this.#random = random;
+    this.#match = match;
+    this.#channels = channels;
+  }
+
+  addReader(after: 'now' | 'start'): void {
+    this.#read(this.#begin('pattern'), after);
+  }
+
+  addGroup(): void {
+    const readings = this.#begin('group');
+    this.#ask<true>(
+      (door, done) => door.putGroup(this.#match, done),
+      () => {
+        for (const reading of readings) reading.subscribedAt = this.#ports.now();
+        for (let i = 0; i < WORKERS; i++) this.#work(readings);
+      },
+    );
+  }
+
+  calmDown(): void {
+    this.#isCalm = true;
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    for (const reading of this.#readings) reading.endedAt = this.#ports.now();
+  }
+
+  #begin(by: 'pattern' | 'group'): ReaderRecord[] {
+    const times = { calledAt: this.#ports.now(), subscribedAt: NEVER, endedAt: NEVER };
+    const user = by === 'group' ? 'a group' : 'a reader of a pattern';
+    const readings = this.#channels.map((channel) => ({ user, channel, by, ...times, events: [] }));
+    this.#readings.push(...readings);
+    this.#history.readings.push(...readings);
+    return readings;
+  }
+
+  #read(readings: readonly ReaderRecord[], after: string): void {
+    const random = this.#random;
+    this.#ask<{ items: SeenItem[]; position: string }>(
+      (door, done) => door.readPattern(this.#match, after, done),
+      ({ items, position }) => {
+        for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, this.#ports.now());
+        // its process ends in the middle of a page, and the next one continues elsewhere after a while
+        const restarts = !this.#isCalm && items.length > 0 && random.chance(0.15);
+        const taken = restarts ? items.slice(0, 1 + random.below(items.length)) : items;
+        this.#record(readings, taken);
+        if (restarts) this.#node++;
+        const pauseMs = restarts ? random.pick([1, 300, 3_000]) : 1;
+        this.#ports.after(pauseMs, () => this.#read(readings, restarts ? taken.at(-1)!.position : position));
+      },
+    );
+  }
+
+  #work(readings: readonly ReaderRecord[]): void {
+    const random = this.#random;
+    const again = (): void => this.#work(readings);
+    let askedAt = 0;
+    this.#ask<{ items: SeenItem[]; receipt: string }>(
+      (door, done) => {
+        askedAt = this.#ports.now();
+        door.next(random.pick([1, 3, 100]), done);
+      },
+      ({ items, receipt }) => {
+        if (items.length === 0) return again();
+        if (!this.#isCalm && random.chance(0.02)) return this.#ports.after(RETRY_MS, again);
+        const workMs = this.#isCalm ? 1 : random.pick([1, 1, 50]);
+        const from = this.#ports.now();
+        this.#record(readings, items);
+        for (const channel of new Set(items.map((item) => item.channel)))
+          this.#history.jobs.push({ channel, from, to: Math.min(from + workMs, askedAt + LEASE_MS) });
+        this.#ports.after(workMs, () => this.#ask<true>((door, done) => door.acknowledge(receipt, done), again));
+      },
+    );
+  }
+
+  #record(readings: readonly ReaderRecord[], items: readonly SeenItem[]): void {
+    const at = this.#ports.now();
+    for (const { channel, events } of items) {
+      for (const reading of readings)
+        if (channel === '' || channel === reading.channel) reading.events.push(...events.map((e) => ({ ...e, at })));
+    }
+  }
+
+  /** Asks one node after the other until one answers. */
+  #ask<T>(call: (door: ManyDoor, done: (answer?: T) => void) => void, then: (answer: T) => void): void {
+    if (this.#hasEnded) return;
+    let isOver = false;
+    const done = (answer?: T): void => {
+      if (isOver || this.#hasEnded) return;
+      isOver = true;
+      if (answer !== undefined) return then(answer);
+      this.#node++;
+      this.#ports.after(RETRY_MS, () => this.#ask(call, then));
+    };
+    this.#ports.after(ATTEMPT_MS, done);
+    call(this.#ports.door(this.#node), done);
+  }
+}
+
+/** What a reader makes of a message. As in the library, a value that a node publishes again only changes the state. */
+export function eventsOf(message: WireMessage): SeenItem['events'] {
+  if (message.delete) return [{ type: 'deleted', id: message.data as string | null }];
+  const texts = message.repeats === undefined ? textsIn(message.data) : [];
+  return texts.map((text) => ({ type: 'message', text, id: message.id }));
+}
