@@ -3,6 +3,7 @@
  * then changed at random and sent to the other nodes.
  */
 
+import type { Core } from '../../lib/core/node.js';
 import { ALL_GRANTS } from '../../lib/core/session/grants.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 import { encodeMembership } from '../../lib/wire/membership.js';
@@ -89,9 +90,23 @@ function useAllNodes(cluster: TestCluster, random: SeededRandom, round: number):
     core.publish({ ...numbered, firstTriedAt: cluster.now, done: () => undefined }, cluster.now);
     core.history(channel, 'start', 10, () => undefined, cluster.now);
     core.presence(channel, () => undefined, cluster.now);
+    core.many((many) => useMany(many, round), cluster.now);
     cluster.run(20);
     if (random.chance(0.7)) session.onClosed(cluster.now);
   }
+}
+
+/** A reader of a pattern and a worker make each of their calls. */
+function useMany({ reads, questions, groupCalls }: Parameters<Parameters<Core['many']>[0]>[0], round: number): void {
+  const ignore = (): void => undefined;
+  const choice = { names: ['room:*'], isLiteral: false };
+  const group = `group${round % 8}`;
+  reads.read({ choice, after: round % 2 === 0 ? 'start' : 'now', limit: 10, waitMs: 100 }, ignore);
+  questions.state(choice, '', ignore);
+  groupCalls.put(group, { choice, leaseMs: 1_000 }, ignore);
+  groupCalls.next(group, 10, 100, (batch) => batch.ok && groupCalls.acknowledge(group, batch.value, ignore));
+  groupCalls.status(group, ignore);
+  if (round % 7 === 0) groupCalls.delete(group, ignore);
 }
 
 /** The frames that `member` sends while clients use all nodes. */

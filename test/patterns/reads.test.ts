@@ -23,6 +23,15 @@ test('a reader from now gets the later messages of matching channels, at any nod
   t.is(cluster.readAll('order:*', 'start').items.length, 51);
 });
 
+test('a position for now is before all later messages, even if the stamps of one node are ahead', (t) => {
+  const cluster = new PatternCluster(3);
+  const { store } = cluster.live[1]!.core.channels;
+  store.closed.raiseFloor(store.stampAt(cluster.now + 900));
+  const { position } = cluster.read('order:*', 'now');
+  sendAll(cluster, numbers(20));
+  t.deepEqual(sorted(cluster.readAll('order:*', position)), numbers(20));
+});
+
 test('a reader continues after any message, also between messages with the same stamp', (t) => {
   const cluster = new PatternCluster(3);
   const { position } = cluster.read('order:*', 'now');

@@ -74,6 +74,8 @@ interface Readers {
   readonly served: Set<Served>;
   /** Reads that no stream reaches yet. */
   readonly parked: Set<Read>;
+  /** When their deadlines are checked next. */
+  checkAt: number;
 }
 
 export class PatternReads {
@@ -83,12 +85,14 @@ export class PatternReads {
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
   readonly #served = new Map<PatternStream, Served>();
-  /** By the number under which the stream is open, or was last. */
+  /** The streams that are open, by their numbers. */
   readonly #byId = new Map<number, PatternStream>();
   /** Those with new reads or a new round. */
   readonly #due = new Set<Readers>();
   readonly #serveDue: (budget?: number) => void;
   #lastStreamId = 0;
+  /** The readers to check for deadlines, by the time of the check. These times are multiples of `CHECK_MS`. */
+  readonly #checks = new Map<number, Set<Readers>>();
   #checkAt = Number.POSITIVE_INFINITY;
 
   constructor(parts: ReadParts, requests: PatternRequests) {
@@ -103,6 +107,7 @@ export class PatternReads {
         this.#byId.set(++this.#lastStreamId, stream);
         return this.#lastStreamId;
       },
+      onClosed: (id) => this.#byId.delete(id),
       onRoundEnded: (stream, error) => this.#onRoundEnded(this.#served.get(stream)!, error),
     };
   }
@@ -114,10 +119,11 @@ export class PatternReads {
     if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
       throw new HalodError('bad-position', 'the position lies in the future; check the clocks of the nodes');
     const selection = new Selection(choice);
-    const readers = this.#readers.get(selection.key) ?? { selection, served: new Set(), parked: new Set() };
-    this.#readers.set(selection.key, readers);
+    if (!this.#readers.has(selection.key))
+      this.#readers.set(selection.key, { selection, served: new Set(), parked: new Set(), checkAt: Infinity });
+    const readers = this.#readers.get(selection.key)!;
     const waitsUntil = now + Math.min(waitMs, TIMEOUTS.pollWaitMaxMs);
-    const failsAt = Math.max(waitsUntil, now + TIMEOUTS.readMs);
+    const failsAt = Math.max(waitsUntil + 2 * CHECK_MS, now + TIMEOUTS.readMs);
     const read = {
       after: place,
       isNow: place === null,
@@ -129,7 +135,7 @@ export class PatternReads {
       answer,
     };
     readers.parked.add(read);
-    this.#checkAt = Math.min(this.#checkAt, now + CHECK_MS);
+    this.#checkLater(readers, waitMs > 0 ? waitsUntil : now + CHECK_MS);
     this.#schedule(readers);
     return () => {
       readers.parked.delete(read);
@@ -149,7 +155,6 @@ export class PatternReads {
       served.stream.close();
       this.#schedule(served.readers);
     }
-    this.#byId.clear();
   }
 
   #onRoundEnded(served: Served, error: ErrorBody | null): void {
@@ -174,6 +179,7 @@ export class PatternReads {
       const refusal = this.#requests.refusal();
       if (refusal !== null) failAll(readers.parked, refusal);
       this.#placeParked(readers);
+      if (readers.parked.size > 0) this.#checkLater(readers, this.#parts.slices.now + CHECK_MS);
       for (const served of [...readers.served]) {
         if (refusal === null) yield* this.#serve(served);
         else failAll(served.reads, refusal);
@@ -258,7 +264,7 @@ export class PatternReads {
     if (read.isNow) {
       // the position is later than all entries so far, and all owners must have closed it
       if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
-      return read.after !== null && read.after.stamp <= window.upTo
+      return read.after !== null && read.after.stamp <= stream.agreedUpTo
         ? { items: [], position: formatPlace(read.after) }
         : null;
     }
@@ -274,22 +280,37 @@ export class PatternReads {
     return this.#checkAt;
   }
 
+  #checkLater(readers: Readers, at: number): void {
+    const checkAt = Math.ceil(at / CHECK_MS) * CHECK_MS;
+    if (checkAt >= readers.checkAt) return;
+    this.#checks.get(readers.checkAt)?.delete(readers);
+    this.#checks.set(checkAt, (this.#checks.get(checkAt) ?? new Set<Readers>()).add(readers));
+    readers.checkAt = checkAt;
+    this.#checkAt = Math.min(this.#checkAt, checkAt);
+  }
+
   tick(now: number): void {
     if (now < this.#checkAt) return;
-    this.#checkAt = this.#readers.size === 0 ? Number.POSITIVE_INFINITY : now + CHECK_MS;
-    for (const [key, readers] of this.#readers) {
-      let isDue = readers.parked.size > 0;
-      for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
-        for (const read of reads) {
-          isDue ||= now >= read.waitsUntil;
-          if (now >= read.failsAt + 2 * CHECK_MS && reads.delete(read)) read.answer({ ok: false, error: NO_ANSWER });
-        }
+    const due = [...this.#checks].filter(([at]) => at <= now);
+    for (const [at] of due) this.#checks.delete(at);
+    this.#checkAt = Math.min(...this.#checks.keys());
+    for (const [, all] of due) for (const readers of all) this.#check(readers, now);
+  }
+
+  /** Ends the reads and streams whose time is over. */
+  #check(readers: Readers, now: number): void {
+    readers.checkAt = Number.POSITIVE_INFINITY;
+    let nextAt = now + IDLE_MS.always;
+    for (const reads of [readers.parked, ...[...readers.served].map((served) => served.reads)]) {
+      for (const read of reads) {
+        if (now < read.failsAt) nextAt = Math.min(nextAt, now < read.waitsUntil ? read.waitsUntil : read.failsAt);
+        else if (reads.delete(read)) read.answer({ ok: false, error: NO_ANSWER });
       }
-      for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
-      if (isDue) this.#schedule(readers);
-      else if (readers.served.size === 0) this.#readers.delete(key);
     }
-    for (const [id, stream] of this.#byId) if (stream.id !== id) this.#byId.delete(id);
+    for (const served of readers.served) if (this.#isIdle(served, IDLE_MS.always)) this.#close(served);
+    if (readers.parked.size + readers.served.size === 0) return void this.#readers.delete(readers.selection.key);
+    this.#checkLater(readers, nextAt);
+    this.#schedule(readers);
   }
 
   /** This node has stopped. */

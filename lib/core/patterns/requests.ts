@@ -82,10 +82,7 @@ export class PatternRequests {
 
   /** `done` is called once, and not before this returns. It gets `ASK_AGAIN` if the link breaks or the node fails. */
   ask<R extends PatternRequest>(to: NodeId, request: R, done: ResultCallback<AnswerTo<R>>): void {
-    const { self, network } = this.#parts;
-    // an earlier release closes its link at a message that it does not know
-    if (to !== self && (network.wireOf(to) ?? 0) < WIRE_WITH_PATTERNS)
-      return this.later(() => done({ ok: false, error: ASK_AGAIN }));
+    if (!this.#understands(to)) return this.later(() => done({ ok: false, error: ASK_AGAIN }));
     const req = ++this.#lastReq;
     this.#open.set(req, { to, answerType: ANSWER_TYPES[request.type], done });
     this.send(to, { ...request, req } as PatternMessage);
@@ -131,9 +128,15 @@ export class PatternRequests {
   }
 
   send(to: NodeId, message: PatternMessage): void {
+    if (!this.#understands(to)) return;
     if (to !== this.#parts.self) return this.#parts.network.send(to, encodePattern(message));
     this.#toSelf.push(message);
     if (this.#toSelf.length === 1) this.#parts.slices.add(this.#handleOwn());
+  }
+
+  /** An earlier release closes its link at a message that it does not know, and a node without a link so far may run one. */
+  #understands(node: NodeId): boolean {
+    return node === this.#parts.self || (this.#parts.network.wireOf(node) ?? 0) >= WIRE_WITH_PATTERNS;
   }
 
   refuse(to: NodeId, req: number, { code, message }: Pick<ErrorBody, 'code' | 'message'> = ASK_AGAIN): void {

@@ -69,8 +69,9 @@ export class PatternSource {
       yield* this.#backlog.find(this.selection, after);
     }
     if (limit > 0) next = this.#backlog === null ? this.#takeRecent(closed) : yield* this.#readBacklog(limit, now);
-    const upTo = Math.max(after, next.upTo);
-    this.#sentUpTo = upTo;
+    this.#sentUpTo = Math.max(after, next.upTo);
+    // a stream may begin at a stamp that this node has not closed yet
+    const upTo = Math.min(this.#sentUpTo, closed);
     const late = this.#late.between(this.selection, after, upTo);
     const items = next.items.concat(late.items);
     return { upTo, hasMore: upTo < closed, items, deletions: this.#deletions.splice(0), ghosts: late.ghosts };

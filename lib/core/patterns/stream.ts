@@ -22,6 +22,7 @@ export interface StreamHost {
   /** The stamp at which this cluster began with an empty history. */
   beganAt(): number;
   newStreamId(stream: PatternStream): number;
+  onClosed(id: number): void;
   /** `error`: the round has failed, and the next one begins the stream again at the end of its window. */
   onRoundEnded(stream: PatternStream, error: ErrorBody | null): void;
 }
@@ -64,10 +65,6 @@ export class PatternStream {
     return this.#window;
   }
 
-  get id(): number | undefined {
-    return this.#opened?.id;
-  }
-
   get roundsBegun(): number {
     return this.#roundsBegun;
   }
@@ -80,6 +77,11 @@ export class PatternStream {
   /** The highest stamp that an owner has closed. */
   get closedUpTo(): number {
     return Math.max(0, ...this.#owners.map(({ upTo }) => upTo));
+  }
+
+  /** The highest stamp that all owners have closed, and up to which they have sent their items. */
+  get agreedUpTo(): number {
+    return this.#opened === null ? 0 : Math.min(...this.#owners.map(({ upTo }) => upTo));
   }
 
   /** An owner has not yet sent all that it had at the last round. */
@@ -145,8 +147,10 @@ export class PatternStream {
     const opened = this.#opened;
     this.#opened = null;
     this.#isPulling = false;
-    for (const node of opened?.owners.keys() ?? [])
-      this.#host.requests.send(node, { type: 'pattern-close', stream: opened!.id });
+    if (opened === null) return;
+    this.#host.onClosed(opened.id);
+    for (const node of opened.owners.keys())
+      this.#host.requests.send(node, { type: 'pattern-close', stream: opened.id });
   }
 
   #merge({ owners, ghosts }: Opened, pages: readonly PatternMessageOf<'pattern-page'>[], round: number): void {
@@ -162,7 +166,7 @@ export class PatternStream {
       for (const deletion of page.deletions) window.addDeletion(deletion);
       for (const ghost of page.ghosts) ghosts.add(formatPlace(ghost));
     }
-    const upTo = Math.min(...all.map((owner) => owner.upTo));
+    const upTo = this.agreedUpTo;
     if (upTo <= window.upTo) return;
     const items = all.flatMap(({ pending }) => pending.filter(({ stamp }) => stamp > window.upTo && stamp <= upTo));
     for (const owner of all) owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);

@@ -104,6 +104,16 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [33, 42],
   },
   {
+    name: 'an owner reports on a stamp before its entries are committed',
+    edit: { file: 'core/patterns/sources', find: 'uncommittedFrom <= pull.closed', replace: 'false' },
+    seeds: [],
+  },
+  {
+    name: 'a new owner of a group forgets its leases',
+    edit: { file: 'core/groups/ledger', find: 'byIndex[open[i + 3]] ?? null', replace: 'null' },
+    seeds: [],
+  },
+  {
     name: 'keys do not expire',
     edit: inChannel('key-upkeep', 'yield* this.#removeExpired(ofChannel);', ';'),
     seeds: [32, 51],

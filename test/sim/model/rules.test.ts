@@ -47,6 +47,17 @@ class Story {
     return this;
   }
 
+  job(from: number, to: number): this {
+    this.history.jobs.push({ channel: 'room', from: from * 1_000, to: to * 1_000 });
+    return this;
+  }
+
+  /** Makes the last reader one of a pattern, or a group. */
+  by(by: 'pattern' | 'group'): this {
+    this.history.readings.push({ ...this.history.readings.pop()!, by });
+    return this;
+  }
+
   returns(at: number): this {
     const times = { calledAt: at * 1_000, subscribedAt: at * 1_000, endedAt: NEVER };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events: [] });
@@ -86,6 +97,19 @@ const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
 const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
+  ['two workers have one channel at once', 'one-worker', two().job(3, 5).job(4, 6), two().job(3, 4).job(4, 6)],
+  [
+    'a pattern gives two messages in the wrong order',
+    'in-order',
+    two().reader(100, 'y', 'x').by('pattern'),
+    two().reader(100, 'x', 'y').by('pattern'),
+  ],
+  [
+    'a group repeats a message although nothing has failed',
+    'delivered-once',
+    two().reader(100, 'x', 'y', 'y').by('group'),
+    two().reader(100, 'x', 'y', 'y').by('group').away(20, 30, 'a'),
+  ],
   [
     'a message is missing, unless retention may have removed it or it has no answer',
     'nothing-lost',
@@ -259,5 +283,5 @@ for (const [what, rule, wrong, ...right] of CASES) {
 }
 
 test('every rule has a case', (t) => {
-  t.deepEqual(new Set(CASES.map(([, rule]) => rule)), new Set(RULES));
+  t.deepEqual([...new Set(CASES.map(([, rule]) => rule))].sort(), [...RULES].sort());
 });
