@@ -6,7 +6,7 @@ import { idToDelete } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
-import { bytesOfItem, OTHER_RANKS } from '../patterns/items.js';
+import { bytesOfItem, slotOfPlace } from '../patterns/items.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 const REACH = 4_000;
@@ -138,9 +138,8 @@ export class GroupLedger {
     if (index >= 0 && comparePlaces(records[index]!, item) === 0) return records.splice(index, 1)[0];
     if (item.gap === undefined) return undefined;
     // a gap only matters if a message that it stands for is open
-    const slot = item.rank % OTHER_RANKS;
-    const isMissing = ({ stamp, rank }: PatternPlace): boolean =>
-      stamp <= item.stamp && (item.channel === '' || rank % OTHER_RANKS === slot);
+    const isMissing = (record: PatternPlace): boolean =>
+      record.stamp <= item.stamp && (item.channel === '' || slotOfPlace(record) === slotOfPlace(item));
     return records.some(isMissing) ? { tries: 0, lease: null } : undefined;
   }
 

@@ -8,7 +8,7 @@ import type { Channel } from '../channel/channel.js';
 import type { ChannelStore } from '../channel/store.js';
 import { COST } from '../slices.js';
 import { NodeQueue } from '../table/node-queue.js';
-import { bytesOfItem, OTHER_RANKS, storedItem } from './items.js';
+import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
@@ -96,7 +96,7 @@ export class PatternBacklog {
     const rank = channel.slot.number;
     cursor.readUpTo = stamp;
     if (channel.removedStamp > readUpTo)
-      return [{ stamp, rank: rank + OTHER_RANKS, channel: channel.name, gap: channel.removalReason }];
+      return [{ stamp, rank: rank + RANKS.notStored, channel: channel.name, gap: channel.removalReason }];
     const store = this.#store;
     const addresses = [...store.entries.between(channel, stamp, stamp)];
     return addresses.flatMap((address) =>

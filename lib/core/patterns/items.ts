@@ -8,8 +8,13 @@ import type { ChannelStore } from '../channel/store.js';
 
 /** Heap bytes of an item besides the bytes and the data of its entry. */
 const ITEM_BYTES = 400;
-/** Added to the slot for the rank of an item that is not an entry at its own stamp, so that no two items have one place. */
-export const OTHER_RANKS = 0x1_0000;
+const SLOTS_MAX = 0x1_0000;
+/** An entry at its own stamp has its slot as its rank. Other items add one of these, so that no two have the same place. */
+export const RANKS = { notStored: SLOTS_MAX, late: 2 * SLOTS_MAX, ofAll: 3 * SLOTS_MAX } as const;
+
+export function slotOfPlace({ rank }: PatternPlace): number {
+  return rank % SLOTS_MAX;
+}
 
 /** The item has its own copy of the entry's bytes, because compaction and deletions change those in the history. */
 export function itemOf({ stamp, rank }: PatternPlace, entry: Entry): PatternItem {

@@ -8,7 +8,7 @@ import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelStore } from '../channel/store.js';
-import { OTHER_RANKS, storedItem } from './items.js';
+import { RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 /** Beyond this number, the oldest become one gap for all channels. */
@@ -42,13 +42,13 @@ export class LateEntries {
     if (ghost !== null && entries.at(address!).isDuplicate) return;
     const place =
       retry === undefined
-        ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + 2 * OTHER_RANKS }
+        ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
         : { stamp: entries.stampOf(retry), rank };
     this.#records.push({ place, channel: channel.name, ghost });
     if (this.#records.length < RECORDS_MAX) return;
     const dropped = this.#records.splice(0, RECORDS_MAX / 2);
     const stamp = Math.max(...dropped.map((record) => record.place.stamp));
-    this.#records.unshift({ place: { stamp, rank: 3 * OTHER_RANKS }, channel: '', ghost: null });
+    this.#records.unshift({ place: { stamp, rank: RANKS.ofAll }, channel: '', ghost: null });
   }
 
   /** The items with stamps above `after` and up to `upTo`, and the ghosts of all that follow `after`. */
@@ -69,7 +69,7 @@ export class LateEntries {
       channel === undefined || ghost === null ? [] : store.entries.between(channel, ghost.stamp, ghost.stamp);
     if (address !== undefined) return storedItem(store, channel!, address, place);
     // the owner has the retry, or reports a gap for it
-    if (place.rank < OTHER_RANKS) return null;
+    if (place.rank < RANKS.late) return null;
     const gap: GapReason = channel?.removalReason ?? 'size';
     return { ...place, channel: name, gap };
   }

@@ -59,7 +59,7 @@ export class Patterns {
 
   onTable(): void {
     this.sources.endStreams();
-    this.reads.reopenAll();
+    this.reads.closeStreams();
     this.#groups.dropOutdated();
   }
 
@@ -68,7 +68,7 @@ export class Patterns {
     this.sources.endStreams(peer);
     this.#groups.onPeerReset(peer);
     this.#requests.onPeerReset(peer);
-    if (this.#requests.owners().includes(peer)) this.reads.reopenAll();
+    if (this.#requests.owners().includes(peer)) this.reads.closeStreams();
   }
 
   tick(now: number): void {

@@ -11,9 +11,9 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import type { ClusterClock } from '../clock.js';
 import { COST } from '../slices.js';
-import { NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
+import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
 import { Selection } from './selection.js';
-import { PatternStream, type StreamHost } from './stream.js';
+import { PatternStream } from './stream.js';
 
 /** Further readers of a pattern wait until one of these streams reaches their position, or is no longer used. */
 const STREAMS_PER_PATTERN = 4;
@@ -64,8 +64,6 @@ interface Served {
   readonly readers: Readers;
   readonly reads: Set<Read>;
   usedAt: number;
-  /** A round has failed, and the next begins a moment later. */
-  isPaused: boolean;
 }
 
 /** All that reads one selection. */
@@ -81,12 +79,10 @@ interface Readers {
 export class PatternReads {
   readonly #parts: ReadParts;
   readonly #requests: PatternRequests;
-  readonly #host: StreamHost;
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
-  readonly #served = new Map<PatternStream, Served>();
-  /** The streams that are open, by their numbers. */
-  readonly #byId = new Map<number, PatternStream>();
+  /** By the number of their stream. */
+  readonly #served = new Map<number, Served>();
   /** Those with new reads or a new round. */
   readonly #due = new Set<Readers>();
   readonly #serveDue: (budget?: number) => void;
@@ -99,17 +95,6 @@ export class PatternReads {
     this.#parts = parts;
     this.#requests = requests;
     this.#serveDue = parts.slices.job(() => this.#serveAll());
-    this.#host = {
-      requests,
-      iteration: () => parts.placement.table.iteration,
-      beganAt: () => parts.clock.beganAt * STAMPS_PER_MS,
-      newStreamId: (stream) => {
-        this.#byId.set(++this.#lastStreamId, stream);
-        return this.#lastStreamId;
-      },
-      onClosed: (id) => this.#byId.delete(id),
-      onRoundEnded: (stream, error) => this.#onRoundEnded(this.#served.get(stream)!, error),
-    };
   }
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
@@ -144,27 +129,25 @@ export class PatternReads {
   }
 
   onWake(id: number): void {
-    const served = this.#served.get(this.#byId.get(id)!);
+    const served = this.#served.get(id);
     served?.stream.onWake();
     if (served !== undefined) this.#schedule(served.readers);
   }
 
-  /** A table or a link has changed, so the owners have ended the streams. */
-  reopenAll(): void {
+  /** A table or a link has changed, so the owners have ended the streams. Their reads get new ones. */
+  closeStreams(): void {
     for (const served of this.#served.values()) {
-      served.stream.close();
+      this.#close(served);
       this.#schedule(served.readers);
     }
   }
 
   #onRoundEnded(served: Served, error: ErrorBody | null): void {
-    if (error === null) return this.#schedule(served.readers);
-    if (error.code !== 'moved') return failAll(served.reads, error);
-    served.isPaused = true;
-    this.#requests.later(() => {
-      served.isPaused = false;
-      this.#schedule(served.readers);
-    });
+    const { readers } = served;
+    if (error === null) return this.#schedule(readers);
+    if (error.code !== ASK_AGAIN.code) failAll(served.reads, error);
+    this.#close(served);
+    this.#requests.later(() => this.#schedule(readers));
   }
 
   /** The work waits for the end of the turn, so that readers which come together begin one stream. */
@@ -205,15 +188,23 @@ export class PatternReads {
     const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
     if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
     const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
-    const stream = new PatternStream(
-      this.#host,
-      readers.selection,
-      first.after === null ? 0 : stampBefore(first.after),
-    );
-    const added = { stream, readers, reads: new Set<Read>(), usedAt: this.#parts.slices.now, isPaused: false };
-    served.add(added);
-    this.#served.set(stream, added);
-    place(first, added);
+    place(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after)));
+  }
+
+  #open(readers: Readers, after: number): Served {
+    const { placement, clock, slices } = this.#parts;
+    const stream = new PatternStream(this.#requests, {
+      id: ++this.#lastStreamId,
+      iteration: placement.table.iteration,
+      choice: readers.selection.choice,
+      after,
+      clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
+      onRoundEnded: (error) => this.#onRoundEnded(served, error),
+    });
+    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now };
+    readers.served.add(served);
+    this.#served.set(stream.id, served);
+    return served;
   }
 
   #makeRoom({ served }: Readers): boolean {
@@ -228,9 +219,15 @@ export class PatternReads {
   }
 
   #close(served: Served): void {
-    served.stream.close();
-    served.readers.served.delete(served);
-    this.#served.delete(served.stream);
+    const { stream, readers, reads } = served;
+    stream.close();
+    readers.served.delete(served);
+    this.#served.delete(stream.id);
+    for (const read of reads) {
+      if (read.isNow) read.after = null;
+      readers.parked.add(read);
+    }
+    reads.clear();
   }
 
   /** Answers the reads that can be answered, and begins a round if the others need one. */
@@ -244,7 +241,7 @@ export class PatternReads {
       read.answer({ ok: true, value: page });
       yield COST.send + page.items.length * COST.glance;
     }
-    if (reads.size === 0 || served.isPaused) return;
+    if (reads.size === 0) return;
     const { window } = stream;
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);

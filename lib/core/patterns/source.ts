@@ -7,7 +7,7 @@ import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
 import type { Channels } from '../channel/channels.js';
 import { ruleOf } from '../channel/options.js';
 import { PatternBacklog } from './backlog.js';
-import { bytesOfItem, OTHER_RANKS } from './items.js';
+import { bytesOfItem, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
 import type { Selection } from './selection.js';
 
@@ -48,10 +48,10 @@ export class PatternSource {
     if (this.#backlog === null) this.#recentAfter = Math.min(this.#recentAfter, stamp);
   }
 
-  /** Notes an item that was just delivered. */
-  add(item: PatternItem): void {
+  /** Notes an item that was just delivered. `isLate`: it comes at another place (late-entries.ts). */
+  add(item: PatternItem, isLate: boolean): void {
     if (item.entry?.kind === 'deletion' && !this.isOverrun) this.#deletions.push(item);
-    if (item.stamp <= this.#recentAfter) return;
+    if (isLate || item.stamp <= this.#recentAfter) return;
     this.#recent.push(item);
     this.#recentBytes += bytesOfItem(item);
     if (this.#recentBytes <= RECENT_BYTES_MAX) return;
@@ -90,7 +90,7 @@ export class PatternSource {
     if (upTo === backlog.upTo) this.#backlog = null;
     const forgotten = Math.min(this.#forgottenUpTo(now), backlog.upTo);
     if (forgotten > this.#sentUpTo && forgotten <= upTo)
-      items.push({ stamp: forgotten, rank: 3 * OTHER_RANKS, channel: '', gap: 'size' });
+      items.push({ stamp: forgotten, rank: RANKS.ofAll, channel: '', gap: 'size' });
     return { items, upTo };
   }
 

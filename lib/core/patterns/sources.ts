@@ -10,7 +10,7 @@ import type { Channel } from '../channel/channel.js';
 import type { Channels } from '../channel/channels.js';
 import { COST, type Work } from '../slices.js';
 import { visitChannels } from './backlog.js';
-import { itemOf, OTHER_RANKS } from './items.js';
+import { itemOf, RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
 import type { PatternRequests, RequestParts } from './requests.js';
 import { Selection, SelectionIndex } from './selection.js';
@@ -76,10 +76,9 @@ export class PatternSources {
     for (const entry of entries) {
       const isStored = entry.kind !== 'ephemeral';
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
-      // `onLate` has given it another place
-      if (stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn) continue;
-      const item = itemOf({ stamp, rank: isStored ? slot : slot + OTHER_RANKS }, entry);
-      for (const stream of streams) stream.source.add(item);
+      const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
+      const item = itemOf({ stamp, rank: isStored ? slot : slot + RANKS.notStored }, entry);
+      for (const stream of streams) stream.source.add(item, isLate);
     }
     this.#wake(streams);
   }
