@@ -39,4 +39,11 @@ export type {
   UserList,
   UserListOptions,
 } from './wire/inspection.js';
-export type { History, HistoryOptions, Pattern, PatternOptions, PatternState, Presence } from './wire/queries.js';
+export type {
+  ChannelPattern,
+  History,
+  HistoryOptions,
+  PatternOptions,
+  PatternState,
+  Presence,
+} from './wire/queries.js';

@@ -21,9 +21,9 @@ export type { PresentMember, PublishedResult, PublishOutcome, WireMessage as Mes
 export { EXPLAINED_ERRORS as ERRORS } from '../wire/error-meanings.js';
 export { type ErrorBody, type ErrorCode, HalodError } from '../wire/errors.js';
 export type {
+  ChannelPattern,
   History,
   HistoryOptions,
-  Pattern,
   PatternEvents,
   PatternOptions,
   PatternState,

@@ -8,7 +8,7 @@ import { type ErrorBody, HalodError } from '../wire/errors.js';
 import { checkChannel, checkUser } from '../wire/names.js';
 import { checkState } from '../wire/payload.js';
 import { PUBLIC_LIMITS } from '../wire/public-limits.js';
-import type { ForPattern, History, HistoryOptions, Pattern, PatternOptions, Presence } from '../wire/queries.js';
+import type { ChannelPattern, ForPattern, History, HistoryOptions, PatternOptions, Presence } from '../wire/queries.js';
 import { ChannelMembers } from './core/channel-members.js';
 import { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
@@ -172,7 +172,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   }
 
   /** Reads all channels that match. An invalid pattern or position fails the subscription. */
-  subscribe<D = unknown, P extends Pattern = Pattern>(
+  subscribe<D = unknown, P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
   ): ForPattern<P, PatternSubscription<D>>;
@@ -182,7 +182,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * @throws HalodError if the channel or `after` is not valid
    */
   subscribe<D = unknown>(channel: string, options?: SubscribeOptions): Subscription<D>;
-  subscribe(channel: string | Pattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
+  subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
     if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel.match, options);
     checkChannel(channel);
     if (channel.includes('*')) void this.#loadPatterns().then((part) => part?.hintAtPatterns(channel));

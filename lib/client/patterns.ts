@@ -1,8 +1,8 @@
 /** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
 import type { WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
-import { checkPattern, type PageAnswer, type PageRequest } from '../wire/pattern-pages.js';
-import { PatternReader, pause } from '../wire/pattern-reader.js';
+import { checkPattern, type PageAnswer, type PageQuestion } from '../wire/pattern-pages.js';
+import { type PatternHost, PatternReader, pause } from '../wire/pattern-reader.js';
 import type { PatternOptions } from '../wire/queries.js';
 import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
@@ -22,8 +22,8 @@ export interface PatternCalls {
     on(event: 'state', listener: (state: ClientState) => void): unknown;
     off(event: 'state', listener: (state: ClientState) => void): unknown;
   };
-  readonly core: Pick<ClientCore, 'token'>;
-  query(request: PageRequest): Promise<PageAnswer>;
+  readonly core: Pick<ClientCore, 'token' | 'isClosed'>;
+  query(request: PageQuestion): Promise<PageAnswer>;
   isForApplication(message: WireMessage): boolean;
   /** Called when a subscription that `ready()` waits for has become active or was closed. */
   onActive(): void;
@@ -38,18 +38,19 @@ export function runPattern(
   calls: PatternCalls,
 ): PatternReader {
   const { client } = calls;
+  // these methods are protected, and a quoted name would not be shortened with them for pages
+  const events = subscription as unknown as Pick<PatternHost, 'emit' | 'hasListener'>;
   let isActive = false;
   const reader = new PatternReader(subscription, {
     ask: (request) => ask(request, calls, isActive),
-    emit: (event, value) => subscription['emit'](event, value),
-    hasListener: (event) => subscription['hasListener'](event),
+    emit: (event, value) => events.emit(event, value),
+    hasListener: (event) => events.hasListener(event),
     isForApplication: calls.isForApplication,
     paceMs: () => PACE_MS * counts.get(client)!,
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));
-    else if (state.state === 'connected' && isActive)
-      subscription['emit']('subscribed', { position: subscription.position! });
+    else if (state.state === 'connected' && isActive) events.emit('subscribed', { position: subscription.position! });
   };
   const onSettled = (): void => {
     if (!isActive) calls.onActive();
@@ -76,7 +77,7 @@ export function runPattern(
 }
 
 /** Tries once with a new token if the old one has expired, or may have been issued before the user got access. */
-async function ask(request: PageRequest, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
+async function ask(request: PageQuestion, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
   const { token } = core;
   try {
     return await query(request);
@@ -86,7 +87,7 @@ async function ask(request: PageRequest, { core, query }: PatternCalls, isActive
     if (request.match && (code === 'bad-channel' || code === 'not-found'))
       throw new HalodError('not-upgraded', 'patterns need a newer halod on all nodes');
     const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
-    if (!mayHelp || !token.request()) throw error;
+    if (!mayHelp || core.isClosed || !token.request()) throw error;
     while (token.isAwaited) await pause(TOKEN_CHECK_MS);
     return query(request);
   }

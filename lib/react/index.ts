@@ -13,7 +13,7 @@ import {
   useRef,
   useSyncExternalStore,
 } from 'react';
-import type { Client, ClientOptions, Message, Pattern, Presence, PresenceState } from '../client/index.js';
+import type { ChannelPattern, Client, ClientOptions, Message, Presence, PresenceState } from '../client/index.js';
 import type { View, ViewSource, ViewStatus } from './view.js';
 import { type ChannelView, ViewedChannel, type ViewOptions } from './viewed-channel.js';
 import { ViewedChannels } from './viewed-channels.js';
@@ -48,17 +48,20 @@ export function useChannel<T = unknown>(channel: string, options: ViewOptions = 
 }
 
 /** The newest value of each key of all channels that match. */
-export function useChannelState<V = unknown>(pattern: Pattern): PatternStateView<V>;
+export function useChannelState<V = unknown>(pattern: ChannelPattern): PatternStateView<V>;
 /** The newest value of each key of a channel, with functions that set and remove keys. `V` is the type of the values. */
 export function useChannelState<V = unknown>(channel: string): StateView<V>;
-export function useChannelState(channel: string | Pattern): ViewStatus {
+export function useChannelState(channel: string | ChannelPattern): ViewStatus {
   const isPattern = typeof channel === 'object';
   const create = (source: ViewSource): View<ViewStatus> => new (isPattern ? ViewedPatternState : ViewedState)(source);
   return useView(useChannels().view([isPattern ? channel.match : channel, isPattern], create));
 }
 
 /** Calls `onMessage` for each message from now on, including those with `keep: false`, which are not stored. */
-export function useMessages<T = unknown>(channel: string | Pattern, onMessage: (message: Message<T>) => void): void {
+export function useMessages<T = unknown>(
+  channel: string | ChannelPattern,
+  onMessage: (message: Message<T>) => void,
+): void {
   const channels = useChannels();
   const latest = useRef(onMessage);
   useEffect(() => {

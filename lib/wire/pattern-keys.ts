@@ -1,6 +1,6 @@
 /** The values of the keys of all channels that match a pattern, for a subscription with the option `state`. */
 import type { PatternGap, WireMessage } from './client.js';
-import { comparePositions, itemsOf, type PageAnswer, type PageRequest } from './pattern-pages.js';
+import { comparePositions, itemsOf, type PageAnswer, type PageQuestion } from './pattern-pages.js';
 import { remember } from './remember.js';
 
 const REMOVALS_MAX = 16_384;
@@ -13,13 +13,13 @@ export class PatternKeys {
   position = '';
   readonly #match: string;
   readonly #values: PatternValues;
-  readonly #ask: (request: PageRequest) => Promise<PageAnswer>;
+  readonly #ask: (request: PageQuestion) => Promise<PageAnswer>;
   /** By channel and key. Of two messages with the same key the greater version wins, whichever arrives first. */
   readonly #versions = new Map<string, string>();
   readonly #removals = new Map<string, string>();
   #changed = new Set<string>();
 
-  constructor(match: string, values: PatternValues, ask: (request: PageRequest) => Promise<PageAnswer>) {
+  constructor(match: string, values: PatternValues, ask: (request: PageQuestion) => Promise<PageAnswer>) {
     this.#match = match;
     this.#values = values;
     this.#ask = ask;
@@ -65,7 +65,7 @@ export class PatternKeys {
     return 'reason' in item || (item.delete === true && this.#values.has(item.channel));
   }
 
-  async #readPages(which: PageRequest): Promise<WireMessage[]> {
+  async #readPages(which: PageQuestion): Promise<WireMessage[]> {
     const pages: (readonly WireMessage[])[] = [];
     for (let after: string | undefined = 'state'; after; ) {
       const { messages, more, position }: PageAnswer = await this.#ask({ ...which, after });

@@ -9,7 +9,7 @@ import type { History } from './queries.js';
 export const PATTERN_WAIT_S = 4;
 
 /** Without `match` it asks about one channel; with it, `channel` is ''. */
-export type PageRequest = Pick<ClientMessageOf<'history'>, 'channel' | 'match' | 'after' | 'wait'>;
+export type PageQuestion = Pick<ClientMessageOf<'history'>, 'channel' | 'match' | 'after' | 'wait'>;
 
 /** `messages` has entries of every kind, as a stream has. In a page of the state, `position` is the `after` of the next page. */
 export interface PageAnswer extends Pick<History, 'messages' | 'position' | 'gap' | 'more'> {

@@ -7,7 +7,7 @@ import type { PatternGap, WireMessage } from './client.js';
 import { HalodError } from './errors.js';
 import { hasContent } from './message-kind.js';
 import { PatternKeys, type PatternValues } from './pattern-keys.js';
-import { comparePositions, itemsOf, PATTERN_WAIT_S, type PageAnswer, type PageRequest } from './pattern-pages.js';
+import { comparePositions, itemsOf, PATTERN_WAIT_S, type PageAnswer, type PageQuestion } from './pattern-pages.js';
 import type { PatternEvents, PatternOptions, PatternState } from './queries.js';
 import { remember } from './remember.js';
 
@@ -27,7 +27,7 @@ export interface PatternProgress {
 }
 
 export interface PatternHost {
-  ask(request: PageRequest): Promise<PageAnswer>;
+  ask(request: PageQuestion): Promise<PageAnswer>;
   /** Returns false if there is no listener. It must not throw. */
   emit<K extends keyof PatternEvents>(event: K, value: PatternEvents[K]): boolean;
   hasListener(event: keyof PatternEvents): boolean;
@@ -140,7 +140,7 @@ export class PatternReader {
     return this.#ask({ channel: '', match: this.#progress.match, after, wait });
   }
 
-  async #ask(request: PageRequest): Promise<PageAnswer> {
+  async #ask(request: PageQuestion): Promise<PageAnswer> {
     while (!this.#progress.closed) {
       try {
         const page = await this.#host.ask(request);

@@ -41,7 +41,7 @@ export interface Presence {
 }
 
 /** All channels whose names match. `*` stands for any characters, as in tokens. */
-export interface Pattern {
+export interface ChannelPattern {
   readonly match: string;
 }
 
@@ -49,7 +49,7 @@ export interface Pattern {
  * The result of an overload for patterns, which is just `Result`. When the compiler compares overloads it takes `P`, and so this type, as
  * `any`. So a program may still replace the method with a function that only takes the name of a channel.
  */
-export type ForPattern<P extends Pattern, Result> = Result | P[never];
+export type ForPattern<P extends ChannelPattern, Result> = Result | P[never];
 
 export interface PatternOptions {
   /** `now` (default), `start`, or the position of a subscription to a pattern or of one of its messages. */

@@ -41,6 +41,9 @@ test.serial('each transport and the app get every message once and in order thro
   const received = [dataOf(embedded), ...subscriptions.slice(1).map(dataOf)];
   await Promise.all(clients.map((client) => client.ready()));
   await until('the app has subscribed', () => embedded.position !== undefined);
+  let activations = 0;
+  clients[0]!.subscribe({ match: 'none:*' }).on('subscribed', () => activations++);
+  await clients[0]!.ready();
   const writer = clientOf(t, [stays.url]);
   const sent: number[] = [];
   const publishSome = (): Promise<unknown> =>
@@ -53,6 +56,7 @@ test.serial('each transport and the app get every message once and in order thro
   await cluster.converge();
   await publishSome();
   await until('all have everything', () => received.every(({ length }) => length >= sent.length), 60_000);
+  t.true(activations > 1);
   const byChannel = (all: unknown[]) => (all as number[]).toSorted((a, b) => (a % 20) - (b % 20));
   for (const data of received) t.deepEqual(byChannel(data), byChannel(sent));
 });
@@ -212,4 +216,18 @@ test.serial('a name with a star stays a name, and the client and the node each g
   await node.publishToMany(['order:1', 'order:*'], 1);
   await until('the message and the hints', () => data.length === 1 && hints.length === 2);
   for (const hint of hints) t.regex(hint, /match: "order:\*"/);
+});
+
+test('the minified client reads a pattern, and gives the React hooks what they need', async (t) => {
+  const minified: { connect: typeof connect } = await import(
+    String(new URL('../../lib/client/minified/browser.js', import.meta.url))
+  );
+  const node = await startNode(t);
+  const client = minified.connect(node.url, { transports: ['poll'] });
+  t.teardown(() => client.close());
+  const orders = client.subscribe(ORDERS, { state: true });
+  await client.ready();
+  await node.publish('order:1', 'new', { key: 'status' });
+  t.like(await orders[Symbol.asyncIterator]().next(), { value: { channel: 'order:1', data: 'new' } });
+  t.deepEqual([plain(orders.state), orders.changedChannels], [{ 'order:1': { status: 'new' } }, new Set(['order:1'])]);
 });

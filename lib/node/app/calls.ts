@@ -26,10 +26,10 @@ import { checkChannel, checkId, checkUser } from '../../wire/names.js';
 import { checkPattern, hintAtPatterns } from '../../wire/pattern-pages.js';
 import { parsePlace } from '../../wire/pattern-position.js';
 import type {
+  ChannelPattern,
   ForPattern,
   History,
   HistoryOptions,
-  Pattern,
   PatternOptions,
   Presence,
   StartOptions,
@@ -199,7 +199,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Gets each message of all matching channels once, and in its channel's order. @throws HalodError `bad-channel`, `bad-position` */
-  subscribe<D = unknown, P extends Pattern = Pattern>(
+  subscribe<D = unknown, P extends ChannelPattern = ChannelPattern>(
     pattern: P,
     options?: PatternOptions,
   ): ForPattern<P, AppPatternSubscription<D>>;
@@ -208,7 +208,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * @throws HalodError `bad-channel`, `bad-position`
    */
   subscribe<D = unknown>(channel: string, options?: StartOptions): AppSubscription<D>;
-  subscribe<D>(channel: string | Pattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
+  subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel.match, options);
     warnOfMisspellings(Object.keys(options), ['after', 'last']);
     const { last, after = 'now' } = options;

@@ -4,7 +4,7 @@ import { historyAnswer } from '../../core/history/history-answer.js';
 import { ALL_GRANTS } from '../../core/session/grants.js';
 import type { WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
-import type { PageAnswer, PageRequest } from '../../wire/pattern-pages.js';
+import type { PageAnswer, PageQuestion } from '../../wire/pattern-pages.js';
 import { PatternReader } from '../../wire/pattern-reader.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../core-queries.js';
@@ -54,7 +54,7 @@ export class AppPatternSubscription<T = unknown>
     return this.#reader[Symbol.asyncIterator]() as AsyncIterableIterator<WireMessage<T>>;
   }
 
-  async #ask({ channel, match, after = 'now', wait = 0 }: PageRequest, context: NodeContext): Promise<PageAnswer> {
+  async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: NodeContext): Promise<PageAnswer> {
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: ALL_GRANTS, firstConnectedAt: Date.now() };
     const page = await readPageOrState({ context, client, match, signal: this.#ended.signal }, after, wait * 1_000);
