@@ -11,6 +11,7 @@ import { sendJson } from '../../http/respond.js';
 import { keepWhileAnswering } from '../../http/sockets.js';
 import type { WebSocketDoor } from '../../transports/websocket.js';
 import { callApi } from './api/api.js';
+import { CommandQueue } from './api/command-queue.js';
 import { JSON_CODEC, PROTOBUF_CODEC } from './codecs.js';
 import { CentrifugoConnection } from './connection.js';
 
@@ -20,6 +21,9 @@ const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
 
 /** As in Centrifugo, calls that a backend sends on one connection without waiting take effect in their order. */
 const lastCalls = new WeakMap<Socket, Promise<void>>();
+const queues = new WeakMap<Socket, CommandQueue>();
+
+const ignore = (): void => undefined;
 
 export const CENTRIFUGO_DOOR: WebSocketDoor = {
   path: '/connection/websocket',
@@ -51,15 +55,20 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
     const hasKey = context.authenticator.isApiKey(bearer);
     if (hasKey) keepWhileAnswering(keeper, response);
     if (hasKey || context.authenticator.trustsEveryone) allowLongPipeline(request.socket);
-    const answer = async (): Promise<void> => {
+    const { socket } = request;
+    const begin = async () => {
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.requireApp(access);
-      sendJson(response, 200, await callApi(method[1] ?? '', await readBody(request), access, context));
+      const body = await readBody(request);
+      if (!queues.has(socket)) queues.set(socket, new CommandQueue({ access, context }));
+      // in an object, so that the next call does not wait for it
+      return { answer: callApi(method[1] ?? '', body, queues.get(socket)!) };
     };
-    const answered = lastCalls.get(request.socket)?.then(answer, answer) ?? answer();
-    lastCalls.set(request.socket, answered);
-    return answered;
+    const begun = lastCalls.get(socket)?.then(begin) ?? begin();
+    // without its result, which would keep the answer in memory
+    lastCalls.set(socket, begun.then(ignore, ignore));
+    return begun.then(async ({ answer }) => sendJson(response, 200, await answer));
   },
 };
 

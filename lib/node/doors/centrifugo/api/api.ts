@@ -4,34 +4,33 @@
  */
 import { HalodError } from '../../../../wire/errors.js';
 import { parseCommands } from '../../../../wire/json.js';
-import type { Access } from '../../../auth/authenticator.js';
-import type { NodeContext } from '../../../node-context.js';
+import type { ApiCommand, CommandQueue } from './command-queue.js';
 import { isMethod } from './methods.js';
 import { Params } from './params.js';
 import { replyJson } from './reply.js';
-import { type ApiCommand, runCommands } from './run.js';
 
-/** Resolves with the body of the answer. `method` is '' at `/api`. @throws HalodError if the request as a whole is not valid */
-export async function callApi(method: string, body: string, access: Access, context: NodeContext): Promise<string> {
+/**
+ * Adds the commands to the queue at once, and resolves with the body of the answer. `method` is '' at `/api`.
+ * @throws HalodError if the request as a whole is not valid
+ */
+export async function callApi(method: string, body: string, queue: CommandQueue): Promise<string> {
   if (method !== '' && method !== 'batch' && !isMethod(method))
     throw new HalodError('not-found', `the server API has no method ${JSON.stringify(method.slice(0, 64))}`);
   const values = parseCommands(body);
   if (values.length === 0 || (values.length > 1 && method !== ''))
     throw new HalodError('bad-json', 'the body must be a JSON object');
-  const run = (commands: readonly ApiCommand[], isParallel = false) =>
-    runCommands(commands, isParallel, { access, context });
   const request = new Params(values[0]);
 
   if (method === 'batch') {
     const commands = request.list('commands').map(commandOfBatch);
-    const replies = await run(commands, request.flag('parallel'));
+    const replies = await queue.run(commands, request.flag('parallel'));
     return `{"replies":[${replies.map((reply, i) => replyJson(reply, commands[i]!.method)).join(',')}]}`;
   }
-  if (method !== '') return replyJson((await run([{ method, params: request }]))[0]!);
+  if (method !== '') return replyJson((await queue.run([{ method, params: request }], false))[0]!);
 
   const lines = values.map((value) => new Params(value));
   const ids = lines.map((line) => line.integer('id'));
-  const replies = await run(lines.map(commandOfLine));
+  const replies = await queue.run(lines.map(commandOfLine), false);
   return replies.map((reply, i) => replyJson(reply, 'result', ids[i])).join('\n');
 }
 

@@ -1,4 +1,4 @@
-/** The methods of the server API, except `batch`, and `publish`, which run.ts handles. Each resolves with its result as JSON. */
+/** The methods of the server API, except `batch`, and `publish`, which command-queue.ts handles. Each resolves with its result as JSON. */
 
 import { HalodError } from '../../../../wire/errors.js';
 import { LIMITS } from '../../../../wire/limits.js';
