@@ -2,13 +2,12 @@
  * Entries that have reached this node after it had closed their stamps, from a node that was away. Readers may be past those stamps,
  * so each such entry gets a new place, after all that is closed. Every node is asked for each page, so this node need not be the owner.
  */
-import type { GapReason } from '../../wire/client.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelStore } from '../channel/store.js';
-import { RANKS, storedItem } from './items.js';
+import { RANKS, slotOfPlace, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 /** Beyond this number, the oldest become one gap for all channels. */
@@ -57,21 +56,24 @@ export class LateEntries {
       ({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)),
     );
     return {
-      items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemOf(record) ?? []),
+      items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
       ghosts: records.flatMap(({ ghost }) => ghost ?? []),
     };
   }
 
-  #itemOf({ place, channel: name, ghost }: LateRecord): PatternItem | null {
+  #itemsOf({ place, channel: name, ghost }: LateRecord): PatternItem[] {
     const store = this.#store;
     const channel = store.channel(name);
-    const [address] =
-      channel === undefined || ghost === null ? [] : store.entries.between(channel, ghost.stamp, ghost.stamp);
-    if (address !== undefined) return storedItem(store, channel!, address, place);
-    // the owner has the retry, or reports a gap for it
-    if (place.rank < RANKS.late) return null;
-    const gap: GapReason = channel?.removalReason ?? 'size';
-    return { ...place, channel: name, gap };
+    const isRetry = place.rank < RANKS.late;
+    const [address] = channel && ghost ? store.entries.between(channel, ghost.stamp, ghost.stamp) : [];
+    // of a retry that is gone, its owner reports the gap
+    if (address === undefined)
+      return isRetry ? [] : [{ ...place, channel: name, gap: channel?.removalReason ?? 'size' }];
+    const item = storedItem(store, channel!, address, place);
+    if (item === null) return [];
+    if (isRetry || item.entry!.kind !== 'deletion') return [item];
+    // a reader would apply a late deletion to the newer messages that it has
+    return [{ stamp: place.stamp, rank: slotOfPlace(place) + RANKS.notStored, channel: name, gap: 'reset' }, item];
   }
 
   forgetOld(now: number): void {

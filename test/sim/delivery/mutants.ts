@@ -256,8 +256,6 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     },
     profiles: ['short-history'],
     seedsMax: 40,
-    harmless:
-      'an owner delivers its own publishes without the history, and others leave a gap, which a short history allows; see channel/undelivered.test.ts',
   },
   {
     name: "an owner stores a publisher's message although the previous one is missing",
