@@ -1,7 +1,7 @@
 /** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
 import type { WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
-import { checkPattern, type PageAnswer, type PageQuestion } from '../wire/pattern-pages.js';
+import { checkPattern, PATTERN_PACE_MS, type PageAnswer, type PageQuestion } from '../wire/pattern-pages.js';
 import { type PatternHost, PatternReader, pause } from '../wire/pattern-reader.js';
 import type { PatternOptions } from '../wire/queries.js';
 import type { ClientCore } from './core/core.js';
@@ -12,7 +12,7 @@ import type { PatternSubscription } from './pattern-subscription.js';
 
 export { hintAtPatterns } from '../wire/pattern-pages.js';
 
-/** A client asks for at most 100 pages a second over all its patterns, a tenth of a user's default `--user-message-rate`. */
+/** With many patterns a client asks for at most 100 pages a second, a tenth of a user's default `--user-message-rate`. */
 const PACE_MS = 10;
 const TOKEN_CHECK_MS = 50;
 
@@ -46,7 +46,7 @@ export function runPattern(
     emit: (event, value) => events.emit(event, value),
     hasListener: (event) => events.hasListener(event),
     isForApplication: calls.isForApplication,
-    paceMs: () => PACE_MS * counts.get(client)!,
+    paceMs: () => Math.max(PATTERN_PACE_MS, PACE_MS * counts.get(client)!),
   });
   const onState = (state: ClientState): void => {
     if (state.state === 'closed') reader.end(state.error && new HalodError(state.error.code, state.error.message));

@@ -231,3 +231,12 @@ test('the minified client reads a pattern, and gives the React hooks what they n
   t.like(await orders[Symbol.asyncIterator]().next(), { value: { channel: 'order:1', data: 'new' } });
   t.deepEqual([plain(orders.state), orders.changedChannels], [{ 'order:1': { status: 'new' } }, new Set(['order:1'])]);
 });
+
+test('many patterns that catch up together do not overflow the queue of their connection', async (t) => {
+  const node = await startNode(t, { userByteRate: 0, addressByteRate: 0 });
+  for (let n = 0; n < 8; n++) await node.publish(`order:${n}`, 'x'.repeat(60_000));
+  const client = clientOf(t, node.url);
+  const received = Array.from({ length: 16 }, () => dataOf(client.subscribe(ORDERS, { after: 'start' })));
+  await until('all messages', () => received.every(({ length }) => length === 8));
+  t.is(node.stats.closedSlow, 0);
+});

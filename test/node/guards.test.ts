@@ -34,11 +34,12 @@ async function stored(node: Node): Promise<unknown[]> {
 }
 
 function stopsAfter(act: (node: Node) => Promise<unknown>): Guard[1] {
-  return async (t, { node, enter }) => {
+  return async (t, { node, door, enter }) => {
     const ann = await enter();
     t.true(await ann.read('room'));
     await act(node);
-    await node.publish('room', 'too late');
+    // a read of a pattern that already waits learns of it with its next page
+    if (door.includes('pattern')) await node.publish('room', 'too late');
     await until(ann.wasStopped, 'the end of the subscription');
     t.deepEqual(ann.received(), []);
   };

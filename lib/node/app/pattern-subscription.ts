@@ -9,7 +9,7 @@ import { PatternReader } from '../../wire/pattern-reader.js';
 import type { PatternEvents, PatternOptions, PatternState } from '../../wire/queries.js';
 import { readHistory } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
-import { readPageOrState } from '../patterns/pages.js';
+import { readPageOrState, Waits } from '../patterns/pages.js';
 
 const PACE_MS = 2;
 
@@ -27,7 +27,7 @@ export class AppPatternSubscription<T = unknown>
   position: string | undefined;
   closed = false;
   readonly #reader: PatternReader;
-  readonly #ended = new AbortController();
+  readonly #waits = new Waits();
 
   /** `serving` resolves once the node serves. */
   constructor(match: string, options: PatternOptions, serving: () => Promise<NodeContext>) {
@@ -46,7 +46,7 @@ export class AppPatternSubscription<T = unknown>
 
   close(): void {
     this.#reader.end();
-    this.#ended.abort();
+    this.#waits.close();
   }
 
   /** Ends when the subscription is closed. A later loop continues where this one stopped. */
@@ -57,7 +57,7 @@ export class AppPatternSubscription<T = unknown>
   async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: NodeContext): Promise<PageAnswer> {
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
     const client = { user: '', grants: ALL_GRANTS, firstConnectedAt: Date.now() };
-    const page = await readPageOrState({ context, client, match, signal: this.#ended.signal }, after, wait * 1_000);
+    const page = await readPageOrState({ context, client, match, waits: this.#waits }, after, wait * 1_000);
     return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
   }
 

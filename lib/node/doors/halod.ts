@@ -10,6 +10,7 @@ import type { Access } from '../auth/authenticator.js';
 import { afterFrom, channelsFrom, credentialsFrom, isSet } from '../http/request.js';
 import { checkNotDraining } from '../http/subscribe.js';
 import type { NodeContext } from '../node-context.js';
+import { pageFrame } from '../patterns/page-frame.js';
 import { SocketReads } from '../patterns/socket-reads.js';
 import { closeCodeOf, frameOf, serverFrame } from '../transports/frames.js';
 import { startPositionsOf } from '../transports/start-positions.js';
@@ -125,7 +126,7 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
 
   #readPattern(request: ClientMessageOf<'history'>): void {
     if (this.session === null) return;
-    this.#patternReads ??= new SocketReads(this.session, this.context, (answer, bytes) => this.send(answer, bytes));
+    this.#patternReads ??= new SocketReads(this, this.session);
     this.#patternReads.read(request);
   }
 
@@ -161,7 +162,8 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
   protected writeMessage(message: ServerMessage): void {
     if (message.type === 'subscribed') this.keepSocket(true);
     else if (message.type === 'redirect') this.context.stats.clientsRedirected++;
-    this.push(serverFrame(message, this.#framing));
+    const isPage = message.type === 'history' && this.#framing === 'ws-json' && message.position.startsWith('m~');
+    this.push(isPage ? pageFrame(message) : serverFrame(message, this.#framing));
   }
 
   /** A message, because pages cannot see the pings of WebSocket. */

@@ -9,7 +9,7 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import { CLOCK_SKEW_MS } from '../auth/tokens.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
-import { type PatternReading, readPage, readPageOrState, readStatePage } from '../patterns/pages.js';
+import { type PatternReading, readPage, readPageOrState, readStatePage, Waits } from '../patterns/pages.js';
 import { PatternEventStream } from '../patterns/stream.js';
 import { afterFrom, wholeNumber } from './request.js';
 import { sendJson } from './respond.js';
@@ -37,9 +37,9 @@ export async function servePattern(
       'match is one pattern, read with GET, and without a channel, before or presence',
     );
   checkServing(context);
-  const closed = new AbortController();
-  response.on('close', () => closed.abort());
-  const reading = { context, client: access, match, signal: closed.signal };
+  const waits = new Waits();
+  response.on('close', () => waits.close());
+  const reading = { context, client: access, match, waits };
   if (kind === 'subscribe') return stream(call, reading);
   if (kind === 'state') return sendJson(response, 200, await stateJson(reading, quotas));
   const json = await pageJson(kind, call, reading);

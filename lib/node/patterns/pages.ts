@@ -18,12 +18,21 @@ const STATE = /^state(?:$|-)/;
 /** A cursor of the core may end with the channel at which the next page begins. */
 const CURSOR_CHANNEL = /^\S+ \S+ (.+)$/s;
 
+/** Withdraws the reads of a reader that has gone. It is cheaper than an AbortSignal, whose listeners would change for each page. */
+export class Waits extends Set<() => void> {
+  isClosed = false;
+
+  close(): void {
+    this.isClosed = true;
+    for (const abort of this) abort();
+  }
+}
+
 export interface PatternReading {
   readonly context: NodeContext;
   readonly client: ClientAccess;
   readonly match: string;
-  /** Withdraws a read that waits. */
-  readonly signal: AbortSignal;
+  readonly waits: Waits;
 }
 
 export interface ReadPage extends PageAnswer {
@@ -79,34 +88,32 @@ function messageOf(item: PatternItem, entry: Entry): HistoryMessage {
   return message;
 }
 
-async function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
-  const { context, match, signal } = reading;
-  const choice = { names: [match], isLiteral: false };
-  let abort!: () => void;
-  try {
-    return await query<PatternPage>(context, (answer) => {
-      if (signal.aborted) throw readerGone();
-      const read = { choice, after, limit, waitMs };
-      const withdraw = context.core.many(({ reads }) => reads.read(read, answer), context.now());
-      abort = () => {
-        withdraw();
-        answer({ ok: false, error: readerGone().toBody() });
-      };
-      signal.addEventListener('abort', abort);
-    });
-  } finally {
-    if (abort !== undefined) signal.removeEventListener('abort', abort);
-  }
+function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
+  const { context, match, waits } = reading;
+  return query<PatternPage>(context, (answer) => {
+    if (waits.isClosed) throw readerGone();
+    const abort = (): void => {
+      withdraw();
+      answer({ ok: false, error: readerGone().toBody() });
+    };
+    const done: typeof answer = (result) => {
+      waits.delete(abort);
+      answer(result);
+    };
+    const read = { choice: { names: [match], isLiteral: false }, after, limit, waitMs };
+    const withdraw = context.core.many(({ reads }) => reads.read(read, done), context.now());
+    waits.add(abort);
+  });
 }
 
 /** @throws HalodError */
 export async function readStatePage(reading: PatternReading, after: string): Promise<ReadPage> {
-  const { context, client, match, signal } = reading;
+  const { context, client, match, waits } = reading;
   checkPattern(match);
   await allowedOf(client, match, [], context);
   const choice = { names: [match], isLiteral: false };
   const shown: HistoryMessage[] = [];
-  for (let cursor = after.replace(STATE, ''); !signal.aborted; ) {
+  for (let cursor = after.replace(STATE, ''); !waits.isClosed; ) {
     const { entries, next } = await query<PatternStatePage>(context, (answer) =>
       context.core.many(({ questions }) => questions.state(choice, cursor, answer), context.now()),
     );

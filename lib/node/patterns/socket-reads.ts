@@ -1,31 +1,27 @@
 /** Answers the frames with which the client of one WebSocket asks for pages of patterns. */
-import { setMaxListeners } from 'node:events';
 import { rateError } from '../../core/session/request-costs.js';
 import type { Session } from '../../core/session/session.js';
-import type { ClientMessageOf, ServerMessage } from '../../wire/client.js';
+import type { ClientMessageOf } from '../../wire/client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkPattern, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
 import { remember } from '../../wire/remember.js';
-import type { NodeContext } from '../node-context.js';
-import { bytesBefore, readPageOrState } from './pages.js';
+import type { ClientConnection } from '../gate/connection.js';
+import { bytesBefore, readPageOrState, Waits } from './pages.js';
 
 type Request = ClientMessageOf<'history'>;
 
 export class SocketReads {
   readonly #session: Session;
-  readonly #context: NodeContext;
-  readonly #send: (page: ServerMessage, chargedBytes: number) => void;
-  readonly #closed = new AbortController();
+  readonly #connection: ClientConnection;
+  readonly #waits = new Waits();
   /** By pattern and position of the last answers: since when the client has read without a break. */
   readonly #readingSince = new Map<string, number>();
   readonly #unanswered = new Set<Request>();
 
-  constructor(session: Session, context: NodeContext, send: (page: ServerMessage, chargedBytes: number) => void) {
+  constructor(connection: ClientConnection, session: Session) {
+    this.#connection = connection;
     this.#session = session;
-    this.#context = context;
-    this.#send = send;
-    setMaxListeners(LIMITS.patternReadsPerSession, this.#closed.signal);
   }
 
   /** Those of the unanswered requests, of which a reader nearly always has one. */
@@ -37,14 +33,14 @@ export class SocketReads {
     this.#unanswered.add(request);
     this.#answer(request)
       .catch((error: unknown) => {
-        const refusal = this.#context.boundary.handleError(error);
-        this.#send({ type: 'error', ref: request.ref, error: refusal.toBody() }, 0);
+        const refusal = this.#connection.context.boundary.handleError(error);
+        this.#connection.send({ type: 'error', ref: request.ref, error: refusal.toBody() }, 0);
       })
       .finally(() => this.#unanswered.delete(request));
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#waits.close();
   }
 
   async #answer({ ref, match = '', after = 'now', wait = 0, limit }: Request): Promise<void> {
@@ -52,16 +48,17 @@ export class SocketReads {
     const max = LIMITS.patternReadsPerSession;
     if (this.#unanswered.size > max)
       throw new HalodError('too-many', `a connection may have at most ${max} unanswered requests for patterns`);
-    const { sink } = this.#session;
-    if (sink.isInDebt) throw rateError();
+    const connection = this.#connection;
+    if (connection.isInDebt) throw rateError();
     const since = this.#readingSince.get(`${match}\n${after}`) ?? Date.now();
     this.#readingSince.delete(`${match}\n${after}`);
-    const reading = { context: this.#context, client: this.#session, match, signal: this.#closed.signal };
+    const reading = { context: connection.context, client: this.#session, match, waits: this.#waits };
     const page = await readPageOrState(reading, after, Math.min(wait, PATTERN_WAIT_S) * 1_000, limit);
     const chargedBytes = bytesBefore(page, since);
-    // one frame may ask for many pages
-    if (chargedBytes > 0 && (sink.isInDebt || sink.full)) throw rateError();
+    // one frame may ask for many pages, which together would exceed the client's limits or its queue
+    if (chargedBytes > 0 && connection.isInDebt) throw rateError();
+    if (connection.isBehind) throw new HalodError('too-many', 'earlier answers have not been read yet');
     remember(this.#readingSince, `${match}\n${page.position}`, since, max);
-    this.#send({ type: 'history', ref, ...page }, chargedBytes);
+    connection.send({ type: 'history', ref, ...page }, chargedBytes);
   }
 }

@@ -4,14 +4,12 @@ import { setTimeout } from 'node:timers/promises';
 import { StreamPositions } from '../../core/session/stream-positions.js';
 import type { ServerMessage } from '../../wire/client.js';
 import { HistoryMessage } from '../../wire/codec-client.js';
-import { itemsOf, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
+import { itemsOf, PATTERN_PACE_MS, PATTERN_WAIT_S } from '../../wire/pattern-pages.js';
 import type { Allowance } from '../limits/quotas.js';
 import { sseBlock, streamFrame } from '../transports/frames.js';
 import { StreamConnection, type StreamRequest } from '../transports/stream.js';
 import { bytesBefore, type PatternReading, type ReadPage, readPage } from './pages.js';
 
-/** The pause between pages. It is also how often a stream that has to wait checks whether it may go on. */
-const PAUSE_MS = 10;
 const RETRY_MS = 250;
 
 export class PatternEventStream extends StreamConnection {
@@ -47,7 +45,7 @@ export class PatternEventStream extends StreamConnection {
     this.#write('subscribed', position, JSON.stringify({ type: 'subscribed', match: this.#reading.match, position }));
     let written = this.#writePage(first, position);
     while (!this.isClosed) {
-      await setTimeout(PAUSE_MS);
+      await setTimeout(PATTERN_PACE_MS);
       if (this.isBehind || this.isInDebt) continue;
       try {
         written = this.#writePage(await readPage(this.#reading, written, PATTERN_WAIT_S * 1_000), written);

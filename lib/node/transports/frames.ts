@@ -149,6 +149,15 @@ export function webSocketTextFrame(text: string): ClientFrame {
   return frame;
 }
 
+/** `start` must be ASCII. */
+export function joinedTextFrame(start: string, rest: Buffer): Buffer {
+  const length = start.length + rest.length;
+  const frame = Buffer.allocUnsafe(headBytes(length) + length);
+  const at = writeHead(frame, TEXT_FRAME, length);
+  frame.set(rest, at + frame.write(start, at, 'latin1'));
+  return frame;
+}
+
 export function webSocketBinaryFrame(payload: Uint8Array): Buffer {
   return webSocketFrame(BINARY_FRAME, payload);
 }

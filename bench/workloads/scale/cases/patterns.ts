@@ -1,8 +1,10 @@
 /** What patterns cost: publishes that match none, deliveries, and readers that resume over many channels. */
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
-import type { PageAnswer } from '../../../../lib/wire/pattern-pages.js';
+import type { ServerMessageOf } from '../../../../lib/wire/client.js';
+import { PATTERN_PACE_MS, type PageAnswer } from '../../../../lib/wire/pattern-pages.js';
 import type { Figure } from '../../../harness/figures.js';
+import { sum } from '../../../harness/stats.js';
 import { until } from '../../../torture/harness/cluster.js';
 import type { ScaleBed } from '../bed.js';
 import type { ScaleCase } from '../case.js';
@@ -19,9 +21,10 @@ const DEADLINE_MS = 120_000;
 /** A client that only counts its messages. It does not parse pages, which would take much longer than sending them. */
 class CountingReader {
   count = 0;
+  retries = 0;
   readonly #socket: WebSocket;
   /** By `ref`. */
-  readonly #patterns: { readonly match: string; pagesLeft: number }[] = [];
+  readonly #patterns: { readonly match: string; pagesLeft: number; askedAt?: number; after?: string }[] = [];
 
   private constructor(url: string) {
     this.#socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws?relay=1`);
@@ -55,14 +58,25 @@ class CountingReader {
     this.#socket.terminate();
   }
 
+  /** At the pace of halod's client. */
   #ask(ref: number, after: string): void {
-    this.#socket.send(JSON.stringify({ type: 'history', ref, match: this.#patterns[ref]!.match, after, wait: 4 }));
+    const pattern = this.#patterns[ref]!;
+    const earlyMs = (pattern.askedAt ?? -PATTERN_PACE_MS) + PATTERN_PACE_MS - performance.now();
+    if (earlyMs > 0) return void setTimeout(() => this.#ask(ref, after), earlyMs);
+    Object.assign(pattern, { askedAt: performance.now(), after });
+    this.#socket.send(JSON.stringify({ type: 'history', ref, match: pattern.match, after, wait: 4 }));
+  }
+
+  #onError({ ref, error }: ServerMessageOf<'error'>): void {
+    if (ref === undefined || !error.retry) throw new Error(error.message);
+    this.retries++;
+    this.#ask(ref, this.#patterns[ref]!.after!);
   }
 
   #onFrame(frame: Buffer): void {
     for (let at = frame.indexOf('"time":'); at >= 0; at = frame.indexOf('"time":', at + 1)) this.count++;
     const head = frame.toString('latin1', 0, 200);
-    if (head.startsWith('{"type":"error"')) throw new Error(head);
+    if (head.startsWith('{"type":"error"')) return this.#onError(JSON.parse(String(frame)));
     const ref = Number(/^\{"type":"history","ref":(\d+)/.exec(head)?.[1] ?? -1);
     if (ref < 0 || --this.#patterns[ref]!.pagesLeft === 0) return;
     this.#ask(ref, /"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
@@ -165,6 +179,9 @@ export const resumedPattern: ScaleCase = {
         unit: 'ms',
         goalMax: PAUSE_MAX_MS,
       },
+      { name: 'seconds for one reader', value: alone.seconds },
+      { name: 'requests of one reader that failed', value: single!.retries },
+      { name: 'requests of the others that failed', value: sum(many.map(({ retries }) => retries)) },
     ];
     return { ...alone, figures };
   },
