@@ -88,6 +88,16 @@ for (const how of ['killed', 'drained'] as const) {
   });
 }
 
+test('the indexes of an acknowledgement hold although a leased message is deleted and the group moves', (t) => {
+  const cluster = withGroup([]);
+  for (const text of ['a1', 'b1', 'c1']) cluster.send(text, { channel: `order:${text[0]}`, explicitId: text });
+  const batch = cluster.next();
+  cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+  cluster.kill(cluster.ownerOf(`${GROUP_PREFIX}work`));
+  cluster.ack(batch, { done: [0, 1] });
+  t.deepEqual(shown(cluster.next().items), ['c1']);
+});
+
 test('a group gets a gap for messages that the history no longer has', (t) => {
   const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
   cluster.putGroup('order:*');

@@ -23,6 +23,8 @@ export interface Task {
   /** It is not handed out before this time. */
   dueAt: number;
   lease: WorkerLease | null;
+  /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
+  readonly isGone?: true;
 }
 
 interface WorkerLease {
@@ -126,9 +128,28 @@ export class GroupLedger {
       this.#bytes += bytesOfItem(item);
     }
     this.#readUpTo = end;
-    // the others were deleted, or a gap stands for them
-    if (this.isLoaded) this.#toFind = [];
+    if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
     this.#skipIfEmpty();
+  }
+
+  /** The open messages that were not found again were deleted, or a gap stands for them. */
+  #keepGoneInLeases(): void {
+    const gaps = this.#tasks.filter(({ item }) => item.gap !== undefined);
+    const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
+    for (const { stamp, rank, tries, lease } of this.#toFind.splice(0)) {
+      if (lease === null) continue;
+      const item = {
+        stamp,
+        rank,
+        channel: channelsBySlot.get(slotOfPlace({ stamp, rank })) ?? '',
+        gap: 'size',
+      } as const;
+      const task = { item, tries, dueAt: 0, lease, isGone: true } as const;
+      lease.tasks.push(task);
+      this.#tasks.push(task);
+      this.#bytes += bytesOfItem(item);
+    }
+    for (const tasks of [this.#tasks, ...[...this.#leases.values()].map((lease) => lease.tasks)]) tasks.sort(byPlace);
   }
 
   /** The saved record of an item that was handed out before; undefined if it was acknowledged. */
@@ -186,7 +207,7 @@ export class GroupLedger {
       if (mustBeAlone || tasks.length >= limit) break;
     }
     if (tasks.length === 0) return false;
-    const lease = { receipt, until, tasks: tasks.sort((a, b) => comparePlaces(a.item, b.item)) };
+    const lease = { receipt, until, tasks: tasks.sort(byPlace) };
     for (const task of tasks) task.lease = lease;
     this.#leases.set(receipt, lease);
     if (comparePlaces(tasks.at(-1)!.item, this.#upTo) > 0) this.#upTo = tasks.at(-1)!.item;
@@ -221,7 +242,7 @@ export class GroupLedger {
       task.lease = null;
       if (hasFailed.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
       if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.item.channel);
-      if (!stopped.has(task.item.channel)) finished.add(task);
+      if (task.isGone || !stopped.has(task.item.channel)) finished.add(task);
     }
     this.#remove(finished);
   }
@@ -235,6 +256,7 @@ export class GroupLedger {
         task.lease = null;
         task.tries++;
       }
+      this.#remove(new Set(tasks.filter(({ isGone }) => isGone)));
     }
   }
 
@@ -250,4 +272,8 @@ export class GroupLedger {
     this.#setAside++;
     this.#remove(new Set([task]));
   }
+}
+
+function byPlace(a: Task, b: Task): number {
+  return comparePlaces(a.item, b.item);
 }
