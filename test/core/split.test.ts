@@ -68,6 +68,18 @@ for (const side of ['here', 'there'] as const) {
     });
   }
 
+  test(`readers ${side} get a value whose id they know from a later message`, (t) => {
+    const { cluster, ...nodes } = split(keeping(100));
+    const { sink, session } = cluster.connect(nodes[side], 'ann', { relay: true });
+    session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+    cluster.set('key', 'value', { explicitId: 'id' }, nodes[otherSide]);
+    cluster.run(100);
+    cluster.send('message', { explicitId: 'id' }, nodes[side]);
+    cluster.rejoin();
+    cluster.run(3_000);
+    t.deepEqual([cluster.state(), sink.entries.at(-1)?.data], [{ key: 'value' }, 'value']);
+  });
+
   test(`readers ${side} lose a value whose id the other side had used for another message`, (t) => {
     const { cluster, ...nodes } = split(keeping(100));
     const { sink, session } = cluster.connect(nodes[side], 'ann', { relay: true });

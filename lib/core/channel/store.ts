@@ -312,7 +312,7 @@ export class ChannelStore {
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
     const isDisputed = this.#isDisputed(log, known);
     if (entry.hasTags && !channel.isCleared(entry)) this.keys.onAdded(this.entries.at(address), isDisputed, now);
-    if (typeof known === 'number') this.#disputeIfHidden(channel, known, now);
+    if (typeof known === 'number') this.#disputeOther(channel, known, isDisputed, now);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     // a value that a node has published again is older than its entry, so even a deletion that is removed may apply to it
@@ -327,10 +327,11 @@ export class ChannelStore {
     return other === 'removed' || !this.entries.at(other).isOfLog(log.id);
   }
 
-  /** A held entry that turns out to be the duplicate may be the value of another key, if an app has given two messages one id. */
-  #disputeIfHidden(channel: Channel, address: number, now: number): void {
+  /** The held entry of a message that is stored twice may set another key than the new one, if an app has given two messages one id. */
+  #disputeOther(channel: Channel, address: number, isNewDisputed: boolean, now: number): void {
     const entry = this.entries.at(address);
-    if (entry.isDuplicate && entry.hasTags && !channel.isCleared(entry)) this.keys.onAdded(entry, true, now);
+    if (!entry.hasTags || channel.isCleared(entry)) return;
+    if (entry.isDuplicate || isNewDisputed) this.keys.onAdded(entry, true, now);
   }
 
   /** The entry as readers and copies may see it; valid until the next entry is read. */
