@@ -107,7 +107,9 @@ export class ChannelModel {
   #mayBeForgotten(removal: Write, set: Write): boolean {
     if (set.kind !== 'set' || removal.kind === 'set' || removal.kind === 'clear') return false;
     const { calledAt, returnedAt } = removal;
-    const mayBeUnseen = set.outcome !== 'stored' || this.#timeline.isDivided(calledAt, returnedAt);
+    // the first attempt of a set may be on a node that has failed with it
+    const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
+    const mayBeUnseen = mayHaveGhost || this.#timeline.isDivided(calledAt, returnedAt);
     return mayBeUnseen && this.#timeline.hasOutageOf(TOMBSTONE_MS, calledAt, returnedAt);
   }
 
