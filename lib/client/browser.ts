@@ -32,13 +32,16 @@ export type {
 export { slotOf } from '../wire/slot.js';
 export type { Client, ClientEvents } from './client.js';
 export type { ClientGap, ClientState, ExportedState } from './core/ports.js';
+export type { OutboxStorage } from './core/saved-message.js';
 export type {
   ClientOptions,
   KeyOptions,
+  PendingMessage,
   PresenceState,
   PublisherOptions,
   PublishOptions,
   SubscribeOptions,
+  Unsent,
 } from './options.js';
 export type { PatternSubscription } from './pattern-subscription.js';
 export type { OutgoingMessage, Publisher } from './publisher.js';

@@ -15,6 +15,7 @@ import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { QueryDone, QueryRequest } from './core/pending-queries.js';
 import type { ClientGap, ClientState, ExportedState, PublishDone } from './core/ports.js';
 import { isRemoval } from './core/reader.js';
+import { saveMessage } from './core/saved-message.js';
 import { Emitter, type Listener } from './emitter.js';
 import { load } from './load.js';
 import {
@@ -25,11 +26,14 @@ import {
   connectionOptionsOf,
   itemOf,
   type OwnPublishOptions,
+  type PendingMessage,
   type PresenceState,
   PUBLISH_OPTIONS,
   type PublishOptions,
   type SubscribeOptions,
+  type Unsent,
 } from './options.js';
+import type { AddToOutbox } from './outbox-driver.js';
 import { PatternSubscription } from './pattern-subscription.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
@@ -50,6 +54,10 @@ export interface ClientEvents<T = unknown> {
   gap: ClientGap;
   /** A subscription to any channel has become active, for the first time or again. */
   subscribed: Subscribed;
+  /** The client's `pending` has changed. */
+  pending: readonly PendingMessage[];
+  /** A message has left the outbox with an error. It may be from a page that is gone. */
+  unsent: Unsent;
   /**
    * An error that does not end the client; logged as a warning if there is no listener. A fatal error comes with the
    * state `closed`.
@@ -60,6 +68,9 @@ export interface ClientEvents<T = unknown> {
 const OWN_ID_BYTES = 12;
 
 export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
+  /** With the option `outbox`: this user's messages that are not stored yet, from all tabs, the oldest first. */
+  pending: readonly PendingMessage[] = [];
+  readonly #outbox: Promise<AddToOutbox> | undefined;
   readonly #core: ClientCore;
   readonly #runtime: Runtime;
   readonly #socketHost: SocketHost;
@@ -126,6 +137,13 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     );
     this.#stopWatching = platform.watch((hasNetworkChanged) => this.#check(hasNetworkChanged));
     this.#runtime.start(this.#core);
+    this.#outbox =
+      options.outbox &&
+      this.#load(
+        () => import('./outbox-driver.js'),
+        () => true,
+      ).then(({ runOutbox }) => runOutbox(this, this.#core, this.#runtime, options, this.emit.bind(this)));
+    this.#outbox?.catch(() => {});
   }
 
   override on<K extends keyof ClientEvents<T>>(event: K, listener: Listener<ClientEvents<T>[K]>): this {
@@ -190,7 +208,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const after = options.last === undefined ? options.after : startWithLast(options.last);
     let shared = this.#channels.get(channel);
     const isIndependent = this.#hasOwnPosition && channel[0] === '@';
-    if (shared === undefined) {
+    if (!shared) {
       const start = isIndependent ? undefined : after;
       this.#runtime.run((now) => this.#core.subscribe(channel, start, membersFor(options.presence, now)));
       shared = new SharedChannel(channel, {
@@ -247,7 +265,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
         remember(this.#unechoed, `${item.id ?? ownId}\n${channel}`, true, CLIENT_LIMITS.unechoedMax);
       }
       const done: PublishDone = (outcome) => ('error' in outcome ? reject(asError(outcome.error)) : resolve(outcome));
-      this.#runtime.run((now) => this.#core.publish(item, done, now, ownId));
+      if (this.#outbox && options.keep !== false && !this.#core.isClosed) {
+        ownId ??= this.#runtime.ports.random.name(OWN_ID_BYTES);
+        const key = saveMessage(this.#socketHost.options, this.#core, item, ownId, Date.now());
+        this.#outbox.then((add) => add(key, done), reject);
+      } else this.#runtime.run((now) => this.#core.publish(item, done, now, ownId));
     });
   }
 
@@ -332,7 +354,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const shared = this.#channels.get(gap.channel);
     shared?.onGap(gap, before);
     // a channel without subscriptions is the user's own
-    if (!this.emit('gap', gap) && shared === undefined && this.hasListener('message')) warnUnheard(gapError(gap));
+    if (!this.emit('gap', gap) && !shared && this.hasListener('message')) warnUnheard(gapError(gap));
   }
 
   #check(hasNetworkChanged: boolean): void {
@@ -376,11 +398,11 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     const shared = this.#channels.get(channel);
     const failure = error && asError(error);
     const isOpen = this.state.state !== 'closed';
-    if (shared !== undefined) {
+    if (shared) {
       this.#channels.delete(channel);
       remember(this.#ended, channel, shared, PUBLIC_LIMITS.channelsPerSession);
       // `aborted` means that the publisher ended the channel with an error
-      const hasChannelEnded = isOpen && (error === undefined || error.code === 'aborted');
+      const hasChannelEnded = isOpen && (!error || error.code === 'aborted');
       shared.end(failure, hasChannelEnded, !isOpen || this.hasListener('error'));
     }
     if (isOpen && failure) this.emit('error', failure);

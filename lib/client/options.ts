@@ -6,12 +6,13 @@ import { checkChannel, checkId, checkKey } from '../wire/names.js';
 import { encodeData } from '../wire/payload.js';
 import { CLIENT_LIMITS, remember } from './core/limits.js';
 import type { ConnectionOptions, ExportedState } from './core/ports.js';
+import type { OutboxStorage } from './core/saved-message.js';
 import { LOAD_FAILURES_MAX, load } from './load.js';
 import { WEB } from './platform.js';
 import type { TransportName } from './transports/transport.js';
 
 export interface ClientOptions {
-  /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. Ignored if there is a token. */
+  /** The user's name, such as `alice`. The client also reads the user's channel, `@alice`. With a token or a cookie it only tells an `outbox` who writes before the first connection. */
   readonly user?: string | undefined;
   /** A JWT. */
   readonly token?: string | undefined;
@@ -29,6 +30,8 @@ export interface ClientOptions {
   readonly clientChannels?: number | undefined;
   /** The result of `exportState` in an earlier process. */
   readonly state?: ExportedState | undefined;
+  /** Where to save messages until the nodes have stored them, such as `localStorage`. They then have no deadline. */
+  readonly outbox?: OutboxStorage | undefined;
   /**
    * How long a publish is retried before it fails. The default of 30 s is extended while earlier messages are being stored.
    * Use at most a few minutes, because nodes later forget which messages they have had, and then refuse a retry, or store a
@@ -84,6 +87,23 @@ export interface PublishOptions {
   readonly echo?: boolean | undefined;
 }
 
+/** A message in the outbox. */
+export interface PendingMessage extends Pick<PublishOptions, 'key' | 'replaces' | 'end'> {
+  readonly id: string;
+  readonly channel: string;
+  readonly data: unknown;
+  /** When it was written, by the clock of this device. */
+  readonly time: number;
+  /** Absent if its author is anonymous, or not known yet. */
+  readonly user?: string;
+}
+
+/** A message has left the outbox without being acknowledged. With the code `unknown`, it may or may not be stored. */
+export interface Unsent {
+  readonly message: PendingMessage;
+  readonly error: HalodError;
+}
+
 /** The options of `set` and `remove`. */
 export type KeyOptions = Pick<PublishOptions, 'id' | 'while' | 'ifAbsent' | 'keep' | 'echo'>;
 
@@ -115,6 +135,7 @@ export const CONNECT_OPTIONS: readonly (keyof ClientOptions)[] = [
   'transports',
   'clientChannels',
   'state',
+  'outbox',
   'publishDeadlineMs',
   'backoffBaseMs',
   'backoffCapMs',

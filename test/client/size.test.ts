@@ -20,6 +20,8 @@ const PARTS = {
   state: './channel-state-*',
   sockets: './socket-session-*',
   catchUp: './catch-up-*',
+  outbox: './outbox-driver-*',
+  patterns: './patterns-*',
   warnings: './misspelling-*',
 } as const;
 
@@ -71,6 +73,8 @@ for (const [what, part, bytesMax] of [
   ['the state of a channel', PARTS.state, 1_500],
   ['openSocket', PARTS.sockets, 4_000],
   ['catching up', PARTS.catchUp, 1_500],
+  ['an outbox', PARTS.outbox, 3_000],
+  ['patterns', PARTS.patterns, 3_500],
   ['misspelled options', PARTS.warnings, 1_000],
 ] as const) {
   test(`the code for ${what} is loaded on use, and is smaller than ${bytesMax} bytes`, async (t) => {
@@ -80,11 +84,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 25 kB with its transports, and than 29 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 25 kB with its transports, and than 33.5 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
   t.true(withHttp.first < 25_000);
-  t.true(whole.first < 29_000);
+  t.true(whole.first < 33_500);
 });
 
 test('the React hooks add less than 2.5 kB, and less than 3 kB with `useChannelState`', async (t) => {

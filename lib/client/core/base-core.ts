@@ -15,7 +15,9 @@ export abstract class BaseCore {
   readonly token: Token;
   /** The connections that have not ended, the oldest first. */
   readonly connections = new Map<ConnectionId, Connection>();
-  protected readonly sender: PublishSender;
+  readonly sender: PublishSender;
+  /** Gets each message from a node first. An outbox finds its answers here. */
+  onHeard: ((m: ServerMessage, now: number) => void) | undefined;
   readonly #name: string;
   readonly #ports: ConnectionPorts;
   #lastId = 0;
@@ -90,8 +92,9 @@ export abstract class BaseCore {
 
   onMessage(conn: ConnectionId, m: ServerMessage, now: number): void {
     const c = this.connections.get(conn);
-    if (c === undefined || c.phase === 'opening') return;
+    if (!c || c.phase === 'opening') return;
     c.onHeard(now);
+    this.onHeard?.(m, now);
     if (m.type === 'published') return void this.sender.onAnswer(m.ref, m.results, now);
     if (m.type === 'error' && this.#handleError(c, m, now)) return;
     if (m.type === 'connected') this.token.onAccepted();
@@ -100,7 +103,7 @@ export abstract class BaseCore {
 
   onClose(conn: ConnectionId, code: number, reason: string, now: number): void {
     const c = this.connections.get(conn);
-    if (c === undefined) return;
+    if (!c) return;
     this.#forget(c);
     this.onLost(c, code, reason, now);
   }

@@ -34,6 +34,10 @@ export class ConnectionManager {
   state: ClientState = { state: 'connecting', reason: 'not started' };
   main: Connection | null = null;
   next: Connection | null = null;
+  /** The user of the latest main connection; undefined before the first. */
+  user: string | undefined;
+  /** A connection or a request for a token has failed, so the login may have changed since the client began. */
+  hasFailed: true | undefined;
   readonly #ports: ClientPorts;
   readonly #core: ManagedCore;
   /** The option `relay`: every node serves the client itself instead of redirecting it. */
@@ -88,10 +92,10 @@ export class ConnectionManager {
   /** Closes the old connection if all subscriptions are active on the new one. */
   tryFinishMove(now: number): void {
     const { main, next } = this;
-    if (next === null || next.phase !== 'ready' || !next.isFullySubscribed) return;
+    if (next?.phase !== 'ready' || !next.isFullySubscribed) return;
     this.main = next;
     this.next = null;
-    if (main !== null) this.#core.disconnect(main, CLOSE.normal, 'moved');
+    if (main) this.#core.disconnect(main, CLOSE.normal, 'moved');
     this.#onMainReady(next, now);
   }
 
@@ -108,7 +112,7 @@ export class ConnectionManager {
     if (isDeadEnd && c === this.next) return this.#giveUp(c, 'redirected to a dead node', now);
     this.#core.disconnect(c, CLOSE.normal, 'redirected');
     this.#previous = c;
-    if (c === this.main && this.next !== null) return this.#promoteNext(now);
+    if (c === this.main && this.next) return this.#promoteNext(now);
     // after too many redirects, or one to a dead node, ask the redirecting node to relay
     const target = isDeadEnd ? c.url : url;
     const successor = this.#open(target, isDeadEnd, c.redirects + 1, now);
@@ -123,7 +127,7 @@ export class ConnectionManager {
   }
 
   onMove(c: Connection, m: ServerMessageOf<'move'>, now: number): void {
-    if (c !== this.main || this.next !== null) return;
+    if (c !== this.main || this.next) return;
     // a leaving node only waits for clients that show that they are awake
     c.send({ type: 'ping' });
     this.#plannedMove = {
@@ -138,6 +142,7 @@ export class ConnectionManager {
 
   onLost(c: Connection, code: number, reason: string, now: number): void {
     const { token } = this.#core;
+    this.hasFailed = true;
     this.#previous = c;
     const isSilent = code === CLOSE.timeout && c.isPingPending;
     if (c.phase === 'opening' || code === CLOSED_ABNORMALLY || isSilent)
@@ -152,7 +157,7 @@ export class ConnectionManager {
       return this.#onMainReady(main, now, `the new connection was lost (${code})`);
     }
     this.main = null;
-    if (this.next !== null) return this.#promoteNext(now);
+    if (this.next) return this.#promoteNext(now);
     if (this.#core.handleRefusal(code, reason, now))
       return this.#setState({ state: 'connecting', reason: 'the token was refused' });
     if (token.isDoubtedAfter(c, code)) token.set(undefined);
@@ -175,23 +180,24 @@ export class ConnectionManager {
   check(hasNetworkChanged: boolean, now: number): void {
     if (hasNetworkChanged) {
       this.#nodeSelector.onNetworkChange();
-      if (this.next !== null) this.#giveUp(this.next, 'the network has changed', now);
-      if (this.main !== null && this.main.phase !== 'ready') this.#giveUp(this.main, 'the network has changed', now);
+      if (this.next) this.#giveUp(this.next, 'the network has changed', now);
+      if (this.main && this.main.phase !== 'ready') this.#giveUp(this.main, 'the network has changed', now);
     }
     if (this.#connectAt !== NEVER) this.#connectAt = now;
     const main = this.readyMain;
-    if (main === null || this.next !== null) return;
+    if (!main || this.next) return;
     main.doubtedAt ??= now;
     if (hasNetworkChanged) this.#replace(main, now);
     else main.send({ type: 'ping' });
   }
 
   onToken(now: number): void {
-    if (this.main === null && this.#connectAt === NEVER) this.#connect(now);
+    if (!this.main && this.#connectAt === NEVER) this.#connect(now);
   }
 
   onTokenFailed(reason: string, now: number): void {
-    if (this.main !== null || this.#core.isClosed) return;
+    if (this.main || this.#core.isClosed) return;
+    this.hasFailed = true;
     this.#setState({ state: 'connecting', reason: `no token: ${reason}` });
     this.#connectAt = now + this.#nodeSelector.backoffAfterFailure();
   }
@@ -206,9 +212,9 @@ export class ConnectionManager {
   // time
 
   nextWakeAt(): number {
-    if (this.next !== null) return this.#plannedMove?.deadlineAt ?? NEVER;
+    if (this.next) return this.#plannedMove?.deadlineAt ?? NEVER;
     const main = this.readyMain;
-    return main === null ? this.#connectAt : Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main));
+    return !main ? this.#connectAt : Math.min(this.#plannedMove?.at ?? NEVER, this.#replaceAt(main));
   }
 
   tick(now: number): void {
@@ -222,7 +228,7 @@ export class ConnectionManager {
 
   #tickMove(now: number): void {
     const { main, next } = this;
-    if (next !== null) {
+    if (next) {
       // after its deadline a move is abandoned, and the client stays with the old node
       if (now >= (this.#plannedMove?.deadlineAt ?? NEVER)) this.#core.expire(next, now);
       return;
@@ -232,7 +238,7 @@ export class ConnectionManager {
       if (main.heardAt > main.doubtedAt!) main.doubtedAt = undefined;
       else this.#replace(main, now);
     }
-    if (this.#plannedMove === null || now < this.#plannedMove.at) return;
+    if (!this.#plannedMove || now < this.#plannedMove.at) return;
     const { reason, url, relay } = this.#plannedMove;
     this.next = this.#open(url, relay, 0, now);
     this.#setState({ state: 'moving', reason, url, silent: false });
@@ -279,6 +285,7 @@ export class ConnectionManager {
    */
   #onMainReady(c: Connection, now: number, reason = 'connected'): void {
     c.doubtedAt = undefined;
+    this.user = c.user;
     this.#plannedMove = null;
     if (c.relay && !this.#relay) {
       const at = now + CLIENT_LIMITS.retryHomeMs * (1 + this.#ports.random.next());

@@ -57,6 +57,8 @@ export class Connection {
   spreadMs = 0;
   /** The node's release supports keys and edits. */
   knowsKeys = false;
+  /** The user as whom the node serves this connection; '' if it is anonymous. */
+  user = '';
   /** The node's id. */
   node = '';
   /** The URL that the node states as its own. `url` is the one that was opened. */
@@ -106,6 +108,7 @@ export class Connection {
   /** Over HTTP a second `connected` follows, because requests may be redirected, and only the stream names the node. */
   onConnected(m: ServerMessageOf<'connected'>, now: number): void {
     this.node = m.node;
+    this.user = m.user;
     this.nodeUrl = m.url || this.url;
     this.knowsKeys = m.keys === true;
     this.spreadMs = m.spreadMs;
@@ -156,7 +159,7 @@ export class Connection {
 
   /** Whether all subscriptions are active. Answers to `unsubscribe` do not matter. */
   get isFullySubscribed(): boolean {
-    return [...this.channels.values()].every(({ reader, unanswered }) => reader === null || unanswered === 0);
+    return [...this.channels.values()].every(({ reader, unanswered }) => !reader || unanswered === 0);
   }
 
   /** Counts one more expected answer: to `subscribe` for `reader`, or to `unsubscribe` if `reader` is null. */
@@ -168,16 +171,16 @@ export class Connection {
   /** Counts an answer. Returns the reader, or null while more answers are expected. */
   onAnswer(channel: string): ChannelReader | null {
     const subscription = this.channels.get(channel);
-    if (subscription === undefined || subscription.unanswered === 0) return null;
+    if (!subscription || subscription.unanswered === 0) return null;
     if (--subscription.unanswered > 0) return null;
-    if (subscription.reader === null) this.channels.delete(channel);
+    if (!subscription.reader) this.channels.delete(channel);
     return subscription.reader;
   }
 
   /** The reader that gets this channel's messages; null if there is none, or if its subscription is not active yet. */
   readerOf(channel: string): ChannelReader | null {
     const subscription = this.channels.get(channel);
-    return subscription === undefined || subscription.unanswered > 0 ? null : subscription.reader;
+    return !subscription || subscription.unanswered > 0 ? null : subscription.reader;
   }
 }
 

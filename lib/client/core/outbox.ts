@@ -1,0 +1,298 @@
+/**
+ * Sends the saved messages of the connection's user. Tabs need no lock: each sends only the oldest message of a channel, and
+ * the nodes store its id once. It does not use `PublishSender`, which would retry under any login and after any pause, while
+ * here the storage is read again before each attempt.
+ */
+import { decodeBase64 } from '../../wire/base64.js';
+import type { PublishOutcome, ServerMessage } from '../../wire/client.js';
+import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
+import { ceilingMs } from '../../wire/retry.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { Connection } from './connection.js';
+import type { ClientCore } from './core.js';
+import { CLIENT_LIMITS } from './limits.js';
+import type { PublishDone } from './ports.js';
+import { notUpgraded } from './publish-sender.js';
+import {
+  type Author,
+  authorOf,
+  LAST_USER_KEY,
+  type OutboxOptions,
+  type OutboxStorage,
+  type SavedMessage,
+  type SavedOutcome,
+} from './saved-message.js';
+
+export interface OutboxPorts {
+  /** The wall clock. */
+  time(): number;
+  random(): number;
+  /** The messages of this user have changed. The oldest is first. */
+  onPending(messages: readonly SavedMessage[]): void;
+  /** A message has left the outbox with an error. `isAwaited`: its `publish` gets the error too. */
+  onUnsent(message: SavedMessage, error: ErrorBody, isAwaited: boolean): void;
+  /** The storage has failed, for the first time since it last worked. */
+  onStorageError(error: unknown): void;
+}
+
+/** This tab's latest attempt to send the oldest message of a channel. */
+interface Attempt {
+  readonly key: string;
+  readonly conn: Connection;
+  readonly tries: number;
+  /** 0 once it is answered. */
+  ref: number;
+  retryAt: number;
+}
+
+const MESSAGE_KEY = /^halod:(\d+):/;
+/** How often to look at what other tabs have done. A tab also leaves another's first attempt this much time. */
+const LOOK_MS = 1_000;
+/** An attempt must reach the owner before it can forget the id of the first one. */
+const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
+const OUTCOME_KEPT_MS = 3_600_000;
+const IN_FLIGHT_MAX = 32;
+
+export class Outbox {
+  /** When to call `step`, in the core's time. */
+  stepAt = 0;
+  readonly #core: ClientCore;
+  readonly #options: OutboxOptions;
+  readonly #storage: OutboxStorage;
+  readonly #ports: OutboxPorts;
+  /** All saved messages by their keys, in order, as they were last read. */
+  #messages = new Map<string, SavedMessage>();
+  /** The messages that this client has written. */
+  readonly #waiting = new Map<string, PublishDone>();
+  /** By channel. */
+  readonly #attempts = new Map<string, Attempt>();
+  #lookAt = 0;
+  #shownKeys = '';
+  #knownConnection: Connection | undefined;
+  #hasFailed = false;
+
+  constructor(core: ClientCore, options: OutboxOptions, ports: OutboxPorts) {
+    this.#options = options;
+    this.#storage = options.outbox!;
+    this.#core = core;
+    this.#ports = ports;
+  }
+
+  /** Takes over a message that this client has saved. */
+  add(key: string, done: PublishDone): void {
+    this.#waiting.set(key, done);
+    this.stepAt = this.#lookAt = 0;
+  }
+
+  /** Gets all that nodes send, before the core does. */
+  onMessage(m: ServerMessage, now: number): void {
+    if (m.type === 'connected') this.stepAt = this.#lookAt = 0;
+    if (m.type !== 'published' && m.type !== 'error') return;
+    const attempt = [...this.#attempts.values()].find(({ ref }) => ref === m.ref);
+    if (attempt === undefined) return;
+    this.#guard(() => this.#onAnswer(attempt, m.type === 'error' ? { error: m.error } : m.results[0]!, now));
+  }
+
+  step(now: number): void {
+    this.stepAt = now + LOOK_MS;
+    const hasWorked = this.#guard(() => {
+      if (now >= this.#lookAt) this.#look(now);
+      const c = this.#core.manager.readyMain;
+      if (c !== null) this.#sendOldest(c, now);
+    });
+    this.#hasFailed = !hasWorked;
+    this.#guard(() => this.#show());
+  }
+
+  /** The messages stay saved. */
+  close(): void {
+    const outcome = failure('unknown', 'the client is closed; the message stays in the outbox');
+    for (const key of this.#waiting.keys()) this.#answer(key, outcome);
+  }
+
+  #guard(act: () => void): boolean {
+    try {
+      act();
+      return true;
+    } catch (error) {
+      if (!this.#hasFailed) this.#ports.onStorageError(error);
+      this.#hasFailed = true;
+      return false;
+    }
+  }
+
+  #look(now: number): void {
+    const storage = this.#storage;
+    this.#lookAt = now + LOOK_MS;
+    const keys = Array.from({ length: storage.length }, (_, i) => storage.key(i) ?? '')
+      .filter((key) => MESSAGE_KEY.test(key))
+      .sort((a, b) => numberOf(a) - numberOf(b) || (a < b ? -1 : 1));
+    this.#messages = new Map();
+    for (const key of new Set([...keys, ...this.#waiting.keys()])) {
+      const saved = this.#read(key);
+      if (saved !== undefined && userOf(saved) === undefined) this.#findAuthor(key, saved);
+    }
+    const c = this.#core.manager.readyMain;
+    if (c === null || c === this.#knownConnection) return;
+    this.#knownConnection = c;
+    storage.setItem(LAST_USER_KEY, c.user);
+  }
+
+  /** Returns undefined if the message has left the outbox. */
+  #read(key: string): SavedMessage | undefined {
+    const storage = this.#storage;
+    const text = storage.getItem(key);
+    const saved = parse(text);
+    if (saved !== undefined && 'message' in saved) return this.#messages.set(key, saved).get(key);
+    this.#messages.delete(key);
+    const isAwaited = this.#answer(key, saved?.outcome ?? failure('unknown', 'the message has left the storage'));
+    if (isAwaited || !saved || this.#ports.time() > saved.time + OUTCOME_KEPT_MS) storage.removeItem(key);
+    if (text !== null && !saved) this.#ports.onStorageError(new Error(`${key} was damaged, and is removed`));
+    return undefined;
+  }
+
+  #write(key: string, saved: SavedMessage): void {
+    this.#storage.setItem(key, JSON.stringify(saved));
+    this.#messages.set(key, saved);
+  }
+
+  /**
+   * For a message that was written before its client knew the user. That is the user of this connection if the login cannot
+   * have changed since: the connection is the client's first try, or has the same user as the last one before the message.
+   */
+  #findAuthor(key: string, saved: SavedMessage): void {
+    const { manager } = this.#core;
+    const c = manager.readyMain;
+    const user = c?.user ?? userOf(authorOf(this.#core, {}));
+    if (user === undefined) return;
+    const isFirstLogin = this.#waiting.has(key) && (saved.previous === null || !manager.hasFailed);
+    if (isFirstLogin || user === (saved.previous ?? '')) this.#write(key, { ...saved, previous: undefined, user });
+    else if (c !== null)
+      this.#end(key, saved, failure('forbidden', 'another user may have written it; pass the option user to connect'));
+  }
+
+  #sendOldest(c: Connection, now: number): void {
+    for (const [channel, { key, conn }] of this.#attempts) {
+      if (conn !== c || !this.#messages.has(key)) this.#attempts.delete(channel);
+    }
+    const busy = new Set<string>();
+    for (const [key, saved] of this.#messages) {
+      const { channel } = saved.message;
+      if (busy.has(channel) || userOf(saved) !== c.user) continue;
+      const attempt = this.#attempts.get(channel);
+      if (attempt === undefined ? this.#attempts.size < IN_FLIGHT_MAX : now >= attempt.retryAt) this.#send(key, c, now);
+      if (this.#messages.has(key)) busy.add(channel);
+    }
+    for (const { retryAt } of this.#attempts.values()) if (retryAt > now) this.stepAt = Math.min(this.stepAt, retryAt);
+  }
+
+  #send(key: string, c: Connection, now: number): void {
+    const saved = this.#read(key);
+    if (saved === undefined) return;
+    const time = this.#ports.time();
+    const { message, attempts = 0, since = time } = saved;
+    const last = this.#attempts.get(message.channel);
+    const ageMs = Math.abs(time - since);
+    if (ageMs > RETRY_WITHIN_MS) {
+      const why = 'it may or may not be stored, and the nodes may have forgotten its id by now';
+      return this.#end(key, saved, failure('unknown', why));
+    }
+    if (!c.knowsKeys && (message.key ?? message.replaces) !== undefined)
+      return this.#end(key, saved, { error: notUpgraded().toBody() });
+    if (attempts > 0 && last?.key !== key && ageMs < LOOK_MS) return;
+    // recorded first, because the page may be gone before the answer
+    this.#write(key, { ...saved, attempts: attempts + 1, since });
+    const ref = this.#core.sender.nextRef();
+    const tries = last?.key === key ? last.tries + 1 : 0;
+    this.#attempts.set(message.channel, { key, conn: c, tries, ref, retryAt: now + TIMEOUTS.answerMs });
+    const data = typeof message.data === 'string' ? message.data : decodeBase64(message.data[0]);
+    c.send({ type: 'publish', ref, author: c.user, messages: [{ ...message, data, ageMs }] });
+  }
+
+  #onAnswer(attempt: Attempt, outcome: PublishOutcome, now: number): void {
+    const { key, conn, tries } = attempt;
+    const { retryBaseMs, retryCapMs } = CLIENT_LIMITS;
+    attempt.ref = this.stepAt = 0;
+    attempt.retryAt = now + ceilingMs(retryBaseMs, retryCapMs, tries) * (0.5 + this.#ports.random() / 2);
+    const saved = this.#read(key);
+    if (saved === undefined) return;
+    if (!('error' in outcome)) return this.#end(key, saved, outcome);
+    const { code, message, retry } = outcome.error;
+    const others = (saved.attempts ?? 1) - 1;
+    // over HTTP each request carries the current cookie or token, and a new connection finds out whose it is
+    const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
+    if (!retry && !isOtherLogin) {
+      const isCertain = others === 0 || /refused|exists|deleted/.test(code);
+      return this.#end(key, saved, isCertain ? outcome : failure('unknown', `${message}; it may or may not be stored`));
+    }
+    if (/too-many|draining|unauthorized/.test(code))
+      this.#write(key, { ...saved, attempts: others, since: others > 0 ? saved.since : undefined });
+    if (isOtherLogin && conn === this.#core.manager.main) this.#core.expire(conn, now);
+  }
+
+  #end(key: string, saved: SavedMessage, outcome: PublishOutcome): void {
+    const storage = this.#storage;
+    // removed first, which also works if the storage is full
+    storage.removeItem(key);
+    this.#messages.delete(key);
+    const isAwaited = this.#answer(key, outcome);
+    if ('error' in outcome) this.#ports.onUnsent(saved, outcome.error, isAwaited);
+    if (!isAwaited) storage.setItem(key, JSON.stringify({ outcome, time: this.#ports.time() } satisfies SavedOutcome));
+  }
+
+  #answer(key: string, outcome: PublishOutcome): boolean {
+    this.#waiting.get(key)?.(outcome);
+    return this.#waiting.delete(key);
+  }
+
+  #show(): void {
+    const user = userOf(authorOf(this.#core, this.#options));
+    const assumed = user ?? this.#storage.getItem(LAST_USER_KEY) ?? '';
+    const shown = [...this.#messages].filter(([key, saved]) => {
+      const author = userOf(saved);
+      return author === undefined ? this.#waiting.has(key) || (saved.previous ?? '') === assumed : author === assumed;
+    });
+    const keys = shown.map(([key]) => key).join();
+    if (keys === this.#shownKeys) return;
+    this.#shownKeys = keys;
+    this.#ports.onPending(shown.map(([, saved]) => saved));
+  }
+}
+
+/** Undefined if it is not known. */
+export function userOf({ user, claims }: Author): string | undefined {
+  if (claims === undefined) return user;
+  try {
+    const bytes = decodeBase64(claims.replaceAll('-', '+').replaceAll('_', '/'));
+    // some platforms have no TextDecoder
+    const { sub } = JSON.parse(
+      decodeURIComponent(Array.from(bytes, (b) => `%${(b + 256).toString(16).slice(1)}`).join('')),
+    );
+    return typeof sub === 'string' ? sub : user;
+  } catch {
+    return user;
+  }
+}
+
+/** The data as the application has published it. */
+export function dataOf({ message: { data } }: SavedMessage): unknown {
+  return typeof data === 'string' ? JSON.parse(data) : decodeBase64(data[0]);
+}
+
+function parse(text: string | null): SavedMessage | SavedOutcome | undefined {
+  try {
+    const saved = JSON.parse(text ?? '');
+    if (!saved.outcome) dataOf(saved);
+    return saved;
+  } catch {
+    return undefined;
+  }
+}
+
+function numberOf(key: string): number {
+  return Number(MESSAGE_KEY.exec(key)![1]);
+}
+
+function failure(code: ErrorCode, why: string): PublishOutcome {
+  return { error: new HalodError(code, why).toBody() };
+}

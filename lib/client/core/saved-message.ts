@@ -1,0 +1,78 @@
+/**
+ * How an outbox saves a message. This much is loaded with the page, because a page that is offline cannot fetch the rest. Later
+ * releases must read what this one has saved.
+ */
+import { encodeBase64 } from '../../wire/base64.js';
+import type { PublishItem, PublishOutcome } from '../../wire/client.js';
+import type { ClientCore } from './core.js';
+
+/** The part of `localStorage` that an outbox uses. All methods are synchronous, and may throw. */
+export interface OutboxStorage {
+  readonly length: number;
+  key(index: number): string | null;
+  getItem(key: string): string | null;
+  setItem(key: string, value: string): void;
+  removeItem(key: string): void;
+}
+
+/** The user of the latest connection of any tab; '' if it was anonymous. */
+export const LAST_USER_KEY = 'halod:user';
+const COUNT_KEY = 'halod:count';
+/** Room for the record of attempts, so that a full storage can still be emptied. */
+const SPARE_CHARS = 40;
+
+/** What a client knows of its user. */
+export interface Author {
+  /** '' if it is anonymous. */
+  readonly user?: string | undefined;
+  /** The payload of its token, which without the signature is not a secret. It outranks `user`. */
+  readonly claims?: string | undefined;
+}
+
+export interface SavedMessage extends Author {
+  /** Its data is JSON text, or bytes as base64 in a list. */
+  readonly message: Omit<PublishItem, 'data'> & { readonly id: string; readonly data: string | [string] };
+  /** When it was written. All times are those of the wall clock, which tabs share. */
+  readonly time: number;
+  /** The value of `LAST_USER_KEY` at that time. */
+  readonly previous?: string | null | undefined;
+  /** How many attempts of all tabs may have stored it, and when the first of them began. */
+  readonly attempts?: number;
+  readonly since?: number | undefined;
+}
+
+/** Replaces a message that another tab has written, because that tab may still wait for the outcome. */
+export interface SavedOutcome {
+  readonly outcome: PublishOutcome;
+  readonly time: number;
+}
+
+/** The options of a client that concern its outbox. */
+export interface OutboxOptions {
+  readonly outbox?: OutboxStorage | undefined;
+  readonly user?: string | undefined;
+}
+
+export function authorOf({ manager: { user }, token }: ClientCore, options: OutboxOptions): Author {
+  return user === undefined ? { user: options.user, claims: token.value?.match(/\.(ey.*)\./)?.[1] } : { user };
+}
+
+/** Returns the key. `id` is random, and becomes the id of a message that has none. @throws what the storage throws */
+export function saveMessage(
+  options: OutboxOptions,
+  core: ClientCore,
+  item: PublishItem,
+  id: string,
+  time: number,
+): string {
+  const storage = options.outbox!;
+  const count = Number(storage.getItem(COUNT_KEY)) + 1 || 1;
+  // each message has a key of its own, so that tabs cannot overwrite each other's messages
+  const key = `halod:${count}:${id}`;
+  const { data } = item;
+  const message = { ...item, id: item.id ?? id, data: typeof data === 'string' ? data : [encodeBase64(data)] };
+  const saved = { ...authorOf(core, options), message, time, previous: storage.getItem(LAST_USER_KEY) };
+  storage.setItem(COUNT_KEY, `${count}`);
+  storage.setItem(key, JSON.stringify(saved) + ' '.repeat(SPARE_CHARS));
+  return key;
+}

@@ -1,0 +1,79 @@
+/** Runs the `Outbox` of a client, and turns what it reports into the client's events. Loaded only with the option `outbox`. */
+import { warnUnheard } from '../wire/backlog.js';
+import { HalodError } from '../wire/errors.js';
+import type { ClientCore } from './core/core.js';
+import { dataOf, Outbox, userOf } from './core/outbox.js';
+import type { PublishDone } from './core/ports.js';
+import type { OutboxOptions, SavedMessage } from './core/saved-message.js';
+import type { PendingMessage, Unsent } from './options.js';
+import type { Runtime } from './runtime.js';
+
+interface OutboxClient {
+  pending: readonly PendingMessage[];
+  on(event: 'state', listener: () => void): unknown;
+}
+
+type Emit = (event: 'pending' | 'unsent' | 'error', value: readonly PendingMessage[] | Unsent | Error) => boolean;
+
+/** Takes over a message that the client has saved under this key. */
+export type AddToOutbox = (key: string, done: PublishDone) => void;
+
+export function runOutbox(
+  client: OutboxClient,
+  core: ClientCore,
+  runtime: Runtime,
+  options: OutboxOptions,
+  emit: Emit,
+): AddToOutbox {
+  const report = (error: Error) => emit('error', error) || warnUnheard(error);
+  const outbox = new Outbox(core, options, {
+    time: Date.now,
+    random: Math.random,
+    // listeners may call the client, so they wait until the step has ended
+    onPending: (messages) => {
+      client.pending = messages.map(pendingOf);
+      queueMicrotask(() => emit('pending', client.pending));
+    },
+    onUnsent: (saved, { code, message }, isAwaited) =>
+      queueMicrotask(() => {
+        if (emit('unsent', { message: pendingOf(saved), error: new HalodError(code, message) }) || isAwaited) return;
+        report(new HalodError(code, `a message to ${saved.message.channel} has left the outbox: ${message}`));
+      }),
+    onStorageError: (error) => queueMicrotask(() => report(error as Error)),
+  });
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const step = (): void => {
+    clearTimeout(timer);
+    if (core.isClosed) return outbox.close();
+    runtime.run((now) => outbox.step(now));
+    timer = setTimeout(step, outbox.stepAt - performance.now());
+  };
+  // not with a timer, which a browser delays in a hidden tab
+  const stepSoon = (): void => queueMicrotask(() => (outbox.stepAt === 0 || core.isClosed) && step());
+  core.onHeard = (message, now) => {
+    outbox.onMessage(message, now);
+    if (outbox.stepAt === 0) stepSoon();
+  };
+  client.on('state', stepSoon);
+  // after the client has added the messages that it saved while this code was loading
+  timer = setTimeout(step);
+  return (key, done) => {
+    outbox.add(key, done);
+    stepSoon();
+  };
+}
+
+function pendingOf(saved: SavedMessage): PendingMessage {
+  const { id, channel, key, replaces, kind } = saved.message;
+  const user = userOf(saved);
+  return {
+    id,
+    channel,
+    data: dataOf(saved),
+    time: saved.time,
+    ...(user && { user }),
+    ...(key !== undefined && { key }),
+    ...(replaces !== undefined && { replaces }),
+    ...(kind && { end: kind === 'end' || 'error' }),
+  };
+}
