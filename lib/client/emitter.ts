@@ -2,8 +2,11 @@
 
 export type Listener<T> = (event: T) => void;
 
+/** `once` is the application's listener, if this function stands in for it. */
+type Added = Listener<never> & { once?: unknown };
+
 export class Emitter<Events> {
-  readonly #listeners = new Map<keyof Events, Listener<never>[]>();
+  readonly #listeners = new Map<keyof Events, Added[]>();
 
   on<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     // copy the list, because `emit` may be iterating over the old one
@@ -14,7 +17,7 @@ export class Emitter<Events> {
   off<K extends keyof Events>(event: K, listener: Listener<Events[K]>): this {
     this.#listeners.set(
       event,
-      (this.#listeners.get(event) ?? []).filter((other) => other !== listener),
+      (this.#listeners.get(event) ?? []).filter((other) => other !== listener && other.once !== listener),
     );
     return this;
   }
@@ -24,6 +27,7 @@ export class Emitter<Events> {
       this.off(event, wrapper);
       listener(value);
     };
+    (wrapper as Added).once = listener;
     return this.on(event, wrapper);
   }
 
@@ -37,7 +41,7 @@ export class Emitter<Events> {
    */
   protected emit<K extends keyof Events>(event: K, value: Events[K]): boolean {
     const listeners = this.#listeners.get(event) as Listener<Events[K]>[] | undefined;
-    if (listeners === undefined) return false;
+    if (!listeners) return false;
     for (const listener of listeners) {
       try {
         listener(value);
