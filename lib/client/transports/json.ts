@@ -51,6 +51,7 @@ export function decodeData<T extends WireMessage>(message: T): T {
 /** `decodeData` for all data in any message from a node. */
 export function decodeAllData(message: ServerMessage): ServerMessage {
   if (message.type === 'message') return decodeData(message);
-  if (message.type === 'history') return { ...message, messages: message.messages.map(decodeData) };
-  return message;
+  if (message.type !== 'history') return message;
+  const { messages, edited } = message;
+  return { ...message, messages: messages.map(decodeData), ...(edited && { edited: edited.map(decodeData) }) };
 }
