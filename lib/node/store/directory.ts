@@ -80,7 +80,7 @@ export async function syncToDisk(path: string): Promise<void> {
   }
 }
 
-/** After a crash the file has either the old or the new content. */
+/** After a crash the file has either the old or the new content, and the new one once this has resolved. */
 export async function writeAtomically(file: string, content: string | Uint8Array, mode: number): Promise<void> {
   await mkdir(dirname(file), { recursive: true });
   const temporaryFile = `${file}.${process.pid}.new`;
@@ -92,4 +92,6 @@ export async function writeAtomically(file: string, content: string | Uint8Array
     await handle.close();
   }
   await rename(temporaryFile, file);
+  // Windows cannot sync a directory
+  if (process.platform !== 'win32') await syncToDisk(dirname(file));
 }
