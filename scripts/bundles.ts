@@ -7,7 +7,7 @@ import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { internalNames } from './internal-names.js';
+import { internalNames, shortNames } from './internal-names.js';
 
 /** Takes the compiled modules in `out`, and writes beside them. */
 export async function writeBundles(out: string): Promise<void> {
@@ -17,6 +17,7 @@ export async function writeBundles(out: string): Promise<void> {
     entryPoints: [entry],
     bundle: true,
     mangleProps: internalNames(),
+    mangleCache: shortNames(),
   };
   const outdir = join(lib, 'client/minified');
   // the names of chunks change with their content
@@ -76,10 +77,13 @@ const TABLES = {
   TIMEOUTS: 'wire/timeouts.js',
 };
 const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g');
+/** Words that the client only compares with each other, and that neither applications nor nodes see. */
+const STATES = 'ready opening greeting waiting sent queued done later elsewhere stop new hole duplicate'.split(' ');
+const STATE = new RegExp(`'(${STATES.join('|')})'`, 'g');
 const OWN_IMPORT = /\bimport\('\.[^']+'\)/g;
 
 /**
- * Saves a page 0.6 kB after gzip. It writes the numbers of `TABLES` where they are used. And each module that is loaded on use
+ * Saves a page 0.6 kB after gzip. It writes the numbers of `TABLES` where they are used, and numbers for `STATES`. And each module that is loaded on use
  * imports the entry, so that all else stays in one file: bundlers put shared code into files of its own, which compress worse.
  * `isSplit`: such modules are downloaded, so a failed import is followed by `importAgain`.
  */
@@ -100,6 +104,8 @@ async function forPages(lib: string, entry: string, isSplit: boolean): Promise<P
           LOOK_UP,
           (_, table, name) => `(${tables[table]![name]})`,
         );
+        if (path.startsWith(resolve(lib, 'client')))
+          code = code.replace(STATE, (_, word) => `(${STATES.indexOf(word) + 1})`);
         const retried = isSplit ? code.replace(OWN_IMPORT, '$&.catch(importAgain)') : code;
         if (retried !== code) code = `import { importAgain } from ${JSON.stringify(importAgain)};\n${retried}`;
         return { contents: loadedOnUse.has(path) ? `import ${JSON.stringify(entry)};\n${code}` : code };

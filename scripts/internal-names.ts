@@ -21,7 +21,8 @@ const PLATFORM = filesIn('node_modules/typescript/lib').filter((file) => /lib\.(
 const ALSO_INTERNAL = `advance allow avoid avoids chars check conn connections core covers deliver disconnect drop emit emitGap expire fail
   finish flush greeting handle hasListener isActive item items loading main manager merge obstacle onDeleted onGap onMembers onState
   onSubscribed own phase pick publishes reader readers redirects refusal resend restart run sender started stop tick timeouts
-  tries unanswered waitForRoom window endSubscription isForApplication listensToGaps onActive onFull stopReading`;
+  tries unanswered waitForRoom window endSubscription isForApplication listensToGaps onActive onFull stopReading
+  format load platform ports query watch`;
 const COMMENT = /\/\*[\s\S]*?\*\//g;
 /** The declaration of a member of a class, an interface or a constant. */
 const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )*)\w+(?=\??(?:[(:<]| =))/gm;
@@ -31,6 +32,41 @@ export function internalNames(): RegExp {
   const members = matches([...filesIn('lib/client'), 'lib/wire/backlog.ts'], MEMBER);
   const names = members.filter((name) => /[A-Z]/.test(name) && !reserved.has(name));
   return new RegExp(`^(?:${[...names, ...ALSO_INTERNAL.split(/\s+/)].join('|')})$`);
+}
+
+/** Files whose classes or interfaces extend or stand in for each other. */
+const FAMILIES = [
+  /\/(?:base-core|core|publisher-core)\.ts$/,
+  /\/(?:catch-up|client|emitter|pattern-subscription|subscription)\.ts$/,
+  /\/socket-(?:resumer|session)\.ts$/,
+];
+/** Without `s`, which is a property of its own. */
+const LETTERS = [...'etirhonadlucfpgmvybwkxqjzMSTAEOICNPRLDBUFWHKVGJYZQX$_'];
+
+/**
+ * Saves another 0.4 kB, because most internal names get a single letter. Two names share a letter only if no file and no family
+ * of files declares both. test/client/short-names.test.ts has the compiler check that no object has both.
+ */
+export function shortNames(): Record<string, string> {
+  const internal = internalNames();
+  const files = [...filesIn('lib/client'), 'lib/wire/backlog.ts'].sort();
+  const places = new Map<string, unknown[]>();
+  for (const file of files) {
+    const place = FAMILIES.find((family) => family.test(file)) ?? file;
+    for (const name of matches([file], MEMBER))
+      if (internal.test(name)) places.set(name, [...(places.get(name) ?? []), place]);
+  }
+  const uses = matches(files, /(?<=\.)\w+/g);
+  const counts = new Map([...places.keys()].map((name) => [name, uses.filter((use) => use === name).length]));
+  const taken = new Map(LETTERS.map((letter) => [letter, new Set<unknown>()]));
+  const short: Record<string, string> = {};
+  for (const [name, own] of [...places].sort(([a], [b]) => counts.get(b)! - counts.get(a)!)) {
+    const letter = LETTERS.find((letter) => !own.some((place) => taken.get(letter)!.has(place)));
+    if (letter === undefined) continue;
+    short[name] = letter;
+    for (const place of own) taken.get(letter)!.add(place);
+  }
+  return short;
 }
 
 function filesIn(folder: string): string[] {

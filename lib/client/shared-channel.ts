@@ -50,12 +50,12 @@ export class SharedChannel implements SubscriptionParent {
     if (wantsState && this.#reader.started) this.#provideState();
     // tell a later subscription what the earlier ones already know
     const subscribed = this.#lastSubscribed;
-    if (start === undefined && subscribed !== undefined && this.#calls.core.isFullySubscribed) {
+    if (start === undefined && subscribed && this.#calls.core.isFullySubscribed) {
       const position = subscription.position ?? subscribed.position;
       queueMicrotask(() => subscription.onSubscribed({ ...subscribed, position }));
     }
     const { presence } = this;
-    if (presence !== undefined) queueMicrotask(() => subscription.onMembers(UNCHANGED, presence));
+    if (presence) queueMicrotask(() => subscription.onMembers(UNCHANGED, presence));
     return subscription;
   }
 
@@ -126,7 +126,7 @@ export class SharedChannel implements SubscriptionParent {
     const endAll = (): void => {
       for (const [subscription, catchUp] of this.#subscriptions) {
         const end = (): void => subscription.end(error, isReported);
-        if (hasChannelEnded && catchUp !== undefined) catchUp.call((loaded) => loaded.onEnd(end));
+        if (hasChannelEnded && catchUp) catchUp.call((loaded) => loaded.onEnd(end));
         else end();
       }
     };
@@ -142,7 +142,7 @@ export class SharedChannel implements SubscriptionParent {
   /** A subscription with too many unread messages stops receiving, so that it does not delay the others, and catches up later. */
   onFull(subscription: Subscription): void {
     const catchUp = this.#subscriptions.get(subscription);
-    if (catchUp !== undefined) return catchUp.call((loaded) => loaded.fallBehind());
+    if (catchUp) return catchUp.call((loaded) => loaded.fallBehind());
     const progress = this.#reader.export();
     this.#subscriptions.set(subscription, new LateCatchUp(subscription, this.#calls, progress.position, progress));
   }

@@ -140,7 +140,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    */
   get position(): string | undefined {
     const next = this.#unread.find(({ message }) => message?.keep !== false);
-    if (next === undefined) return this.#isClosed ? this.#endPosition : this.reader.knownPosition;
+    if (!next) return this.#isClosed ? this.#endPosition : this.reader.knownPosition;
     return next.before ?? positionBefore([next.message!]);
   }
 
@@ -178,7 +178,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   async history(options?: HistoryOptions): Promise<History<T>> {
     const history = (await this.#calls.client.history(this.channel, options)) as History<T>;
     const [first] = history.messages;
-    if (first !== undefined && options?.before === this.#oldest) this.#oldest = first.position;
+    if (first && options?.before === this.#oldest) this.#oldest = first.position;
     return history;
   }
 
@@ -211,7 +211,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   /** Each iterator gets every message after its creation. The first iterator or listener also gets those that arrived earlier. */
   [Symbol.asyncIterator](): AsyncIterableIterator<WireMessage<T>> {
     let iterator = this.#unclaimed;
-    if (iterator === undefined || this.hasListener('message')) iterator = this.#addBacklog();
+    if (!iterator || this.hasListener('message')) iterator = this.#addBacklog();
     else this.#unclaimed = undefined;
     if (this.#isClosed) iterator.finish(this.#error);
     return iterator;
@@ -222,7 +222,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   deliver(message: WireMessage<T>): void {
     if (message.delete) return this.onDeleted(message.data as string | null, message.position);
     if (!this.#calls.isForApplication(message)) return;
-    if (this.#held === undefined) this.#dispatch(message);
+    if (!this.#held) this.#dispatch(message);
     else this.#push(this.#held, message);
   }
 
@@ -233,7 +233,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
 
   /** `before` is the position before the missing messages. */
   onGap(gap: ClientGap, before: After): void {
-    if (this.#held === undefined) this.#dispatchGap(gap, before);
+    if (!this.#held) this.#dispatchGap(gap, before);
     else this.#held.push({ gap, before });
   }
 
@@ -241,9 +241,9 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   onState(changedKey?: string): void {
     this.changedKey = changedKey;
     if (!this.#isClosed) this.emit('state', this.state);
-    while (this.#held !== undefined && !this.#isClosed) {
+    while (this.#held && !this.#isClosed) {
       const next = this.#held.shift();
-      if (next === undefined) this.#held = undefined;
+      if (!next) this.#held = undefined;
       else if (next.gap) this.#dispatchGap(next.gap, next.before);
       else this.#dispatch(next.message);
     }
@@ -255,7 +255,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     if (message.edited) this.#recordVersion(message);
     this.#oldest ??= message.position;
     if (!this.#hasReceiver) this.#unclaimed = this.#addBacklog();
-    if (this.#unclaimed === undefined) this.emit('message', message);
+    if (!this.#unclaimed) this.emit('message', message);
     for (const backlog of this.#backlogs) this.#push(backlog, message);
   }
 
@@ -315,8 +315,8 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
     this.#endPosition = this.reader.knownPosition;
     for (const backlog of this.#backlogs) backlog.finish(error);
     this.#onRoom?.();
-    const hasLoop = this.#backlogs.size > (this.#unclaimed === undefined ? 0 : 1);
-    if (error !== undefined && !this.emit('error', error) && !hasLoop && !isReported) warnUnheard(error, this.channel);
+    const hasLoop = this.#backlogs.size > (!this.#unclaimed ? 0 : 1);
+    if (error && !this.emit('error', error) && !hasLoop && !isReported) warnUnheard(error, this.channel);
     this.emit('close', undefined);
   }
 
@@ -338,7 +338,7 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
    * `exportState` uses the subscription with the greatest lag.
    */
   get lag(): number {
-    return this.#unclaimed === undefined ? this.#unread.length + 1 : 0;
+    return !this.#unclaimed ? this.#unread.length + 1 : 0;
   }
 
   /** What the slowest iterator has not returned yet. */
@@ -378,10 +378,10 @@ export class Subscription<T = unknown> extends Emitter<SubscriptionEvents<T>> im
   /** Delivers the messages that arrived before there was a listener. */
   #deliverUnclaimed(): void {
     const unclaimed = this.#unclaimed;
-    if (unclaimed === undefined) return;
+    if (!unclaimed) return;
     while (unclaimed.items.length > 0 && this.hasListener('message')) {
       const { message, gap } = unclaimed.shift()!;
-      if (gap === undefined) this.emit('message', message);
+      if (!gap) this.emit('message', message);
       else if (!this.#emitGap(gap)) warnUnheard(gapError(gap));
     }
     if (unclaimed.items.length > 0) return;

@@ -77,7 +77,7 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
 
   /** Drops the messages with this id, or all messages if it is null. */
   delete(id: string | null): void {
-    const isKept = this.#items.map(({ message }) => message === undefined || (id !== null && message.id !== id));
+    const isKept = this.#items.map(({ message }) => !message || (id !== null && message.id !== id));
     this.#items = this.#items.filter((_, i) => isKept[i]);
     this.#sizes = this.#sizes.filter((_, i) => isKept[i]);
     this.#bytes = this.#sizes.reduce((sum, size) => sum + size, 0);
@@ -98,12 +98,12 @@ export class Backlog<T> implements AsyncIterableIterator<WireMessage<T>> {
   async next(): Promise<IteratorResult<WireMessage<T>>> {
     for (;;) {
       while (this.#items.length === 0) {
-        if (this.#end?.error !== undefined) throw this.#end.error;
-        if (this.#end !== undefined) return { done: true, value: undefined };
+        if (this.#end?.error) throw this.#end.error;
+        if (this.#end) return { done: true, value: undefined };
         await new Promise<void>((resolve) => this.#waiters.push(resolve));
       }
       const { message, gap, before } = this.shift()!;
-      if (gap === undefined) return { done: false, value: message };
+      if (!gap) return { done: false, value: message };
       if (this.#parent.emitGap(gap)) continue;
       // `start` only asks for the oldest message that is kept, so this gap is not an error
       if (before === 'start') warnUnheard(gapError(gap));

@@ -53,25 +53,25 @@ export class ChannelMembers {
     this.#version = m.version;
     const members = this.#members;
     // ignore an incomplete count for a channel that was too large to list: its new owner is still waiting for reports
-    if (members === null && m.version.endsWith('?') && m.count < this.#counts.count) return null;
+    if (!members && m.version.endsWith('?') && m.count < this.#counts.count) return null;
     const present = isList ? m.members : [...m.joined, ...m.updated];
     const joined: PresentMember[] = [];
     const updated: PresentMember[] = [];
     const left: PresentMember[] = [];
     let { count } = m;
-    if (members !== null && present !== null) {
+    if (members && present) {
       // `complete`: all nodes with readers have reported to the channel's owner
       const gone = new Set(isList ? (m.complete ? members.keys() : []) : m.left);
       for (const member of present) {
         const previous = members.get(member.user);
-        if (previous === undefined) joined.push(member);
+        if (!previous) joined.push(member);
         else if (JSON.stringify(previous) !== JSON.stringify(member)) updated.push(member);
         members.set(member.user, member);
         gone.delete(member.user);
       }
       for (const user of gone) {
         const member = members.get(user);
-        if (member !== undefined) left.push(member);
+        if (member) left.push(member);
         members.delete(user);
       }
       // the node may count fewer if its list is incomplete

@@ -50,13 +50,13 @@ export class ChannelReaders {
   /** The default of `after` is the position in the restored state, or `now`. `members` is null without presence. */
   subscribe(channel: string, after: After | undefined, members: ChannelMembers | null): void {
     const existing = this.#readers.get(channel);
-    if (existing !== undefined && !existing.isOwn)
+    if (existing && !existing.isOwn)
       throw new HalodError('bad-request', `the client is already subscribed to ${channel}`);
     // the client already reads the user's own channel, so only the members may have to be added
-    if (existing !== undefined && after === undefined) {
+    if (existing && after === undefined) {
       existing.isWanted = true;
       existing.members = members;
-      if (members !== null) this.#subscribeOnAll(existing);
+      if (members) this.#subscribeOnAll(existing);
       return;
     }
     // as on the nodes, the user's own channel does not count
@@ -85,7 +85,7 @@ export class ChannelReaders {
   setState(channel: string, state: unknown, now: number): void {
     const reader = this.#readers.get(channel);
     if (reader === undefined) return;
-    if (reader.members !== null) {
+    if (reader.members) {
       reader.members.setState(state, now);
       for (const c of this.#core.connections.values()) {
         if (c.channels.get(channel)?.reader === reader) c.send({ type: 'state', channel, state });
@@ -121,7 +121,7 @@ export class ChannelReaders {
   resumeOn(c: Connection, user: string): void {
     const previous = this.own;
     // after a login or logout, the previous user's channel becomes an ordinary channel
-    if (previous !== undefined && previous.channel !== `@${user}`) {
+    if (previous && previous.channel !== `@${user}`) {
       previous.isOwn = false;
       if (!previous.isWanted) this.#readers.delete(previous.channel);
     }
@@ -129,8 +129,8 @@ export class ChannelReaders {
       const own = this.#openOwnReader(user);
       // the node subscribes to this channel automatically, but `connect` only had the right position if the client knew its user
       c.expectAnswer(own.channel, own);
-      const isResumed = c.resumedReader === undefined ? own.resumeAfter === 'now' : c.resumedReader === own;
-      if (!isResumed || own.members !== null) this.#subscribeOn(c, own, own.resumeAfter);
+      const isResumed = !c.resumedReader ? own.resumeAfter === 'now' : c.resumedReader === own;
+      if (!isResumed || own.members) this.#subscribeOn(c, own, own.resumeAfter);
     }
     for (const reader of this.#readers.values()) {
       if (!c.channels.has(reader.channel)) this.#subscribeOn(c, reader, reader.resumeAfter);
@@ -172,7 +172,7 @@ export class ChannelReaders {
 
   onMessage(c: Connection, m: WireMessage, now: number): void {
     const reader = c.readerOf(m.channel);
-    if (reader === null) return;
+    if (!reader) return;
     // while two connections overlap, both deliver messages with `keep: false`, and `check` would not notice the duplicates
     if (m.keep === false && c !== this.#manager.main) return;
     let result = reader.check(m);
@@ -196,7 +196,7 @@ export class ChannelReaders {
 
   onSubscribed(c: Connection, m: ServerMessageOf<'subscribed'>, now: number): void {
     const reader = c.onAnswer(m.channel);
-    if (reader !== null) {
+    if (reader) {
       reader.onSubscribed(m.position);
       this.#untouched.delete(m.channel);
       c.channels.get(m.channel)!.lagsBehind = c === this.#manager.next && reader.position !== m.position;
@@ -204,7 +204,7 @@ export class ChannelReaders {
     }
     // the end may also be reported later, in a second `subscribed`
     const active = c.readerOf(m.channel);
-    if (m.ended && active !== null) this.#onChannelEnd(active, undefined, now);
+    if (m.ended && active) this.#onChannelEnd(active, undefined, now);
     if (c === this.#manager.next) this.#manager.tryFinishMove(now);
   }
 
@@ -215,14 +215,14 @@ export class ChannelReaders {
 
   onPosition(c: Connection, m: ServerMessageOf<'position'>): void {
     const reader = c.readerOf(m.channel);
-    if (reader === null) return;
+    if (!reader) return;
     reader.onPosition(m.position);
     c.channels.get(m.channel)!.lagsBehind = false;
   }
 
   onGap(c: Connection, m: ServerMessageOf<'gap'>): void {
     const reader = c.readerOf(m.channel);
-    if (reader === null) return;
+    if (!reader) return;
     const before = reader.resumeAfter;
     const isCovered = (m.reason === 'size' || m.reason === 'age') && reader.covers(m.position);
     const isRepeated = reader.lastGap === m.reason + m.position;
@@ -236,10 +236,10 @@ export class ChannelReaders {
 
   onRefused(c: Connection, channel: string, error: ErrorBody, now: number): void {
     const subscription = c.channels.get(channel);
-    if (subscription === undefined) return;
+    if (!subscription) return;
     const { reader } = subscription;
     // the client has unsubscribed meanwhile
-    if (reader === null) return void c.onAnswer(channel);
+    if (!reader) return void c.onAnswer(channel);
     if (!error.retry && !this.#requestToken(reader, error)) return this.#endSubscription(channel, error, now);
     // the subscription counts as unanswered until it is active, so that a move waits for it
     if (subscription.unanswered === 0) c.expectAnswer(channel, reader);
@@ -292,7 +292,7 @@ export class ChannelReaders {
 
   #sendSubscribe(c: Connection, { channel, members }: ChannelReader, after: After): void {
     // the current time is not known here, but that of the node's last message is close enough
-    const presence = members === null ? {} : { presence: members.requestAt(c.heardAt) };
+    const presence = !members ? {} : { presence: members.requestAt(c.heardAt) };
     c.send({ type: 'subscribe', channel, after, ...presence });
   }
 
@@ -301,7 +301,7 @@ export class ChannelReaders {
     reader.retryAt = NEVER;
     for (const c of this.#core.connections.values()) {
       const subscription = c.channels.get(reader.channel);
-      if (c.phase !== 'ready' || subscription === undefined || subscription.unanswered === 0) continue;
+      if (c.phase !== 'ready' || !subscription || subscription.unanswered === 0) continue;
       this.#sendSubscribe(c, reader, reader.resumeAfter);
     }
   }

@@ -55,14 +55,14 @@ export class PendingQueries {
 
   onAnswer(answer: QueryAnswer): void {
     const pending = this.#queries.get(answer.ref);
-    if (pending === undefined) return;
+    if (!pending) return;
     this.#queries.delete(answer.ref);
     pending.done(answer);
   }
 
   onError(ref: number, error: ErrorBody, now: number): void {
     const pending = this.#queries.get(ref);
-    if (pending === undefined) return;
+    if (!pending) return;
     if (error.retry && now + RETRY_DELAY_MS < pending.deadlineAt) {
       pending.conn = null;
       pending.retryAt = now + RETRY_DELAY_MS;

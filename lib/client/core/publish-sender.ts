@@ -109,8 +109,8 @@ export class PublishSender {
     const ephemerals = new Map<ConnectionId, FrameDraft>();
     this.#ephemerals = this.#ephemerals.filter((publish) => {
       const conn = route(publish.item.channel);
-      if (conn !== null) this.#addToFrame(ephemerals, conn, publish, now);
-      return conn === null;
+      if (conn) this.#addToFrame(ephemerals, conn, publish, now);
+      return !conn;
     });
     const drafts = new Map<ConnectionId, FrameDraft>();
     for (const queue of this.#dueQueues) {
@@ -119,7 +119,7 @@ export class PublishSender {
         continue;
       }
       const conn = route(queue.channel);
-      if (conn === null) continue;
+      if (!conn) continue;
       this.#fillWindow(queue);
       for (const publish of queue.window) {
         if (publish.state === 'waiting' && !queue.isBroken) this.#addToFrame(drafts, conn, publish, now);
@@ -137,7 +137,7 @@ export class PublishSender {
     error: ErrorBody = { code: 'timeout', message: 'no answer in time', retry: true },
   ): boolean {
     const frame = this.#frames.get(ref) ?? this.#overdue.get(ref);
-    if (frame === undefined) return false;
+    if (!frame) return false;
     this.#frames.delete(ref);
     const isOverdue = this.#overdue.delete(ref);
     for (const [i, publish] of frame.publishes.entries()) {
@@ -197,7 +197,7 @@ export class PublishSender {
   }
 
   #fillWindow(queue: PublishQueue): void {
-    while (this.#windowCount < this.#limits.windowMax && queue.takeNext() !== undefined) {
+    while (this.#windowCount < this.#limits.windowMax && queue.takeNext()) {
       this.#windowCount++;
       this.#queuedCount--;
     }
@@ -210,11 +210,11 @@ export class PublishSender {
     const conn = c.knowsKeys || (key ?? replaces) === undefined ? c.id : NOWHERE;
     let draft = drafts.get(conn);
     const isFull = draft?.publishes.length === CLIENT_LIMITS.frameMessagesMax;
-    if (draft !== undefined && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
+    if (draft && (isFull || draft.chars + publish.chars > CLIENT_LIMITS.frameCharsMax)) {
       this.#send(conn, draft, now);
       draft = undefined;
     }
-    if (draft === undefined) {
+    if (!draft) {
       draft = { publishes: [], chars: 0 };
       drafts.set(conn, draft);
     }
@@ -285,7 +285,7 @@ export class PublishSender {
     for (const publish of frame.publishes) {
       if (publish.item.channel === queue?.channel) continue;
       queue = this.#queues.get(publish.item.channel);
-      if (queue === undefined) continue;
+      if (!queue) continue;
       if (queue.isBroken) this.#repairQueue(queue, now);
       // leave the delay check to `flush`, because for a lost connection `now` is only the time of its last message
       if (!queue.isIdle) this.#schedule(queue);
@@ -307,7 +307,7 @@ export class PublishSender {
       publish.end({ error: refusal! });
     }
     // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second in a row
-    if (refusal === undefined && ++queue.tries > 1) this.#delay(queue, now);
+    if (!refusal && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
@@ -346,7 +346,7 @@ export class PublishSender {
   #sweep(now: number): void {
     const isIdle = this.pending + this.#ephemerals.length + this.#frames.size === 0;
     this.#sweepAt = isIdle ? NEVER : now + CLIENT_LIMITS.sweepMs;
-    while (this.#ephemerals[0] !== undefined && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
+    while (this.#ephemerals[0] && this.#ephemerals[0].deadlineAt <= now) this.#ephemerals.shift()!.drop();
     for (const frame of this.#frames.values()) {
       if (now < frame.sentAt + TIMEOUTS.answerMs) break;
       remember(this.#overdue, frame.ref, frame, OVERDUE_FRAMES_MAX);

@@ -121,7 +121,7 @@ export class ChannelReader {
     const publisher = identityOf(m.user, m.publisher ?? '');
     const progress = this.#publishers.get(publisher);
     let isOld = s <= this.#vector.lastEntryOf(log);
-    if (progress !== undefined && seq !== undefined) {
+    if (progress && seq !== undefined) {
       isOld = seq <= progress.seq;
       if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher, progress);
     }
@@ -184,7 +184,7 @@ export class ChannelReader {
   allowJump(): void {
     const progress = this.#publishers.get(this.#hole.publisher);
     // differs from every `#gapCount`, so `check` accepts a jump
-    if (progress !== undefined) progress.gapCount = -1;
+    if (progress) progress.gapCount = -1;
   }
 
   /** Several attempts have not filled the last hole, so the missing message counts as lost. */
@@ -218,7 +218,7 @@ export class ChannelReader {
    */
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
-    if (known !== undefined) {
+    if (known) {
       // after a gap the nodes may have forgotten the id and stored the value again, and the client's state must match theirs
       if (m.key && known.gapCount !== this.#gapCount) return false;
       // the same id twice in one log is a new message: an owner only reuses an id that became free after its message was removed

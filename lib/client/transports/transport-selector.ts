@@ -139,12 +139,12 @@ class FallbackConnection implements TransportConnection {
     if (!this.#attempts.delete(candidate)) return;
     if (!candidate.obstacle) this.#failure = [code, reason];
     // codes from 4000 come from the node itself, so another transport would not help
-    if (this.#opened === undefined && code < 4000) {
+    if (!this.#opened && code < 4000) {
       if (this.#untried.length > 0) return void this.#tryNext();
       if (this.#attempts.size > 0) return;
     }
     // it opened but received nothing, as behind a proxy that buffers streams
-    if (this.#opened !== undefined && !this.#hasReceived && code === CLOSED_ABNORMALLY) markFailed(candidate);
+    if (this.#opened && !this.#hasReceived && code === CLOSED_ABNORMALLY) markFailed(candidate);
     this.close(CLOSE.normal, reason);
     const obstacles = this.#all.map(({ obstacle }) => obstacle);
     // with `badFrame` the client gives up
