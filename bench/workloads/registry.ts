@@ -8,6 +8,18 @@ import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
 import { unicast } from './unicast.js';
+import { workers } from './workers.js';
 import type { Workload } from './workload.js';
 
-export const WORKLOADS: readonly Workload[] = [unicast, latency, fanout, requests, idle, away, crash, history, growth];
+export const WORKLOADS: readonly Workload[] = [
+  unicast,
+  latency,
+  fanout,
+  requests,
+  idle,
+  away,
+  crash,
+  history,
+  growth,
+  workers,
+];
