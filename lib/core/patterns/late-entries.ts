@@ -35,10 +35,12 @@ export class LateEntries {
   add(channel: Channel, address: number | undefined, now: number): void {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
-    // readers have had the message at the place of its retry, if its publisher has sent it again to this node
-    const [retry] = address === undefined ? [] : channel.otherEntriesOf(address);
     const ghost = address === undefined ? null : { stamp: entries.stampOf(address), rank };
-    if (ghost !== null && entries.at(address!).isDuplicate) return;
+    // readers have had the message at the place of its retry, if its publisher has sent it again to this node
+    const others = address === undefined ? [] : channel.otherEntriesOf(address);
+    const retry = others.find((other) => entries.stampOf(other) > ghost!.stamp);
+    // a late duplicate counts like any entry, because a reader that has changed sides in a split may have got neither of the two
+    if (ghost !== null && retry === undefined && ghost.stamp > closed.of(rank)) return;
     const place =
       retry === undefined
         ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
