@@ -184,6 +184,7 @@ export class ChannelReaders {
       result = reader.check(m);
     }
     if (result !== 'new') return;
+    c.channels.get(m.channel)!.lagsBehind = false;
     const message = forApplication(m, reader.accept(m));
     if (message) this.#ports.onMessage(m.channel, message);
     if (m.end !== undefined) this.#onChannelEnd(reader, m.end === 'error' ? m.data : undefined, now);
@@ -224,12 +225,15 @@ export class ChannelReaders {
     const reader = c.readerOf(m.channel);
     if (!reader) return;
     const before = reader.resumeAfter;
-    const isCovered = (m.reason === 'size' || m.reason === 'age') && reader.covers(m.position);
+    const { lagsBehind } = c.channels.get(m.channel)!;
+    // on the main connection, a gap that skips no message says that the state has changed
+    const isCovered =
+      (c !== this.#manager.main || lagsBehind) && /size|age/.test(m.reason) && reader.covers(m.position);
     const isRepeated = reader.lastGap === m.reason + m.position;
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
     // if two connections overlap, the other one has delivered the messages that are missing here, or has reported this gap
-    const overlaps = this.#manager.next !== null || c.channels.get(m.channel)!.lagsBehind;
+    const overlaps = this.#manager.next !== null || lagsBehind;
     if (overlaps && (isCovered || isRepeated)) return;
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
