@@ -51,6 +51,8 @@ const ANSWER_MS = 8_000;
 const BACKUP_MS = 2_000;
 const DISK_MS = 12 * 60_000;
 const MEMORY_MS = 16 * 60_000;
+/** docs/guarantees.md: a reader that has had nothing of a channel gets no gap once the nodes have forgotten that channel. */
+const CHANNEL_KEPT_MS = 86_400_000;
 /** A node may exceed its memory by this much for a moment, and needs this much when it is empty. */
 const MEMORY_SLACK_BYTES = 64 * 1024;
 
@@ -284,6 +286,8 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
+      const hadNothing = ![...received.keys()].some((other) => other.calledAt <= write.calledAt);
+      if (hadNothing && this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       if ([...screen.keys()].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
       // the library drops an edit that arrives after a newer one
