@@ -8,11 +8,13 @@ export interface PatternPlace {
   readonly stamp: number;
   /** Orders the entries that have the same stamp. It is usually their slot. */
   readonly rank: number;
+  /** The reader has passed missing entries whose gap is still to come in the stream with this name. It follows the place after a `~`. */
+  readonly via?: string | undefined;
 }
 
 export const RANK_MAX = 0xf_ffff;
 
-const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?$/;
+const POSITION = /^m~([0-9a-z]{1,11})(?:\.([0-9a-z]{1,4}))?(?:~([\w-]{1,32}))?$/;
 
 /** The place after all entries with this stamp. */
 export function placeAfter(stamp: number): PatternPlace {
@@ -23,15 +25,16 @@ export function comparePlaces(a: PatternPlace, b: PatternPlace): number {
   return a.stamp - b.stamp || a.rank - b.rank;
 }
 
-export function formatPlace({ stamp, rank }: PatternPlace): string {
-  return rank === RANK_MAX ? `m~${stamp.toString(36)}` : `m~${stamp.toString(36)}.${rank.toString(36)}`;
+export function formatPlace({ stamp, rank, via }: PatternPlace): string {
+  const place = rank === RANK_MAX ? stamp.toString(36) : `${stamp.toString(36)}.${rank.toString(36)}`;
+  return via === undefined ? `m~${place}` : `m~${place}~${via}`;
 }
 
 /** @throws HalodError `bad-position` */
 export function parsePlace(position: string): PatternPlace {
-  const [, stamp = '', rank] = POSITION.exec(position) ?? [];
+  const [, stamp = '', rank, via] = POSITION.exec(position) ?? [];
   const place = { stamp: Number.parseInt(stamp, 36), rank: rank === undefined ? RANK_MAX : Number.parseInt(rank, 36) };
-  if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return place;
+  if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return { ...place, via };
   throw new HalodError(
     'bad-position',
     'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~',

@@ -66,11 +66,20 @@ const MESSAGES = {
   ],
   /**
    * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `ghosts` are the places of
-   * entries that have arrived late, and so are items at later places.
+   * entries that have arrived late, and so are items at later places. Gaps up to the stamp `gapsUpTo` may follow for entries
+   * that this page has passed.
    */
   'pattern-page': [
     162,
-    { req: uint, upTo: uint, hasMore: bool, items: listOf(item), deletions: listOf(item), ghosts: listOf(place) },
+    {
+      req: uint,
+      upTo: uint,
+      hasMore: bool,
+      gapsUpTo: uint,
+      items: listOf(item),
+      deletions: listOf(item),
+      ghosts: listOf(place),
+    },
   ],
   /** The stream has a new item. */
   'pattern-wake': [163, { stream: uint }],

@@ -99,6 +99,24 @@ test('a gap names the channel whose messages are no longer kept, and precedes th
   t.deepEqual(shown(cluster.readAll('order:*', position, cluster.live[1]).items), ['gap in order:1', 2, 'whole']);
 });
 
+test('a reader that has passed a missing message gets its gap, also at a node that still has the later ones', (t) => {
+  const cluster = new PatternCluster(3, keeping(1));
+  const [here, there] = cluster.live;
+  const { position } = cluster.read('order:*', 'now', there);
+  for (const [text, channel] of [
+    ['missing', 'order:1'],
+    ['read', 'order:2'],
+    ['gone', 'order:1'],
+    ['kept', 'order:1'],
+  ]) {
+    cluster.send(text, { channel: channel! });
+    cluster.readAll('order:*', position, there);
+  }
+  const first = cluster.read('order:*', position, here, 1);
+  t.deepEqual(shown(first.items), ['read']);
+  t.deepEqual(shown(cluster.readAll('order:*', first.position, there).items), ['gap in order:1', 'kept']);
+});
+
 test('a reader gets a gap for all channels after an eviction, and after the cluster has lost its history', (t) => {
   const cluster = new PatternCluster(1, { historyBytesPerNode: 60_000 });
   const { position } = cluster.read('order:*', 'now');

@@ -226,7 +226,7 @@ export class Group {
   #setAside(task: Task): void {
     if (this.#beingSetAside.has(task)) return;
     this.#beingSetAside.add(task);
-    const { channel, entry, gap } = task.item;
+    const { stamp, rank, channel, entry, gap } = task.item;
     const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
     const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
     const data = fits ? whole : entryJson({ ...entry!, data: 'null' });
@@ -238,7 +238,7 @@ export class Group {
       this.#needsSave = true;
       this.schedule();
     };
-    const request = { ...message, explicitId: formatPlace(task.item), firstTriedAt: this.#now, done };
+    const request = { ...message, explicitId: formatPlace({ stamp, rank }), firstTriedAt: this.#now, done };
     this.#ports.parts.publishRouter.publish(request, this.#now);
   }
 }

@@ -69,7 +69,8 @@ export class GroupLedger {
       this.#toFind.push({ stamp, rank: open[i + 1]!, tries: open[i + 2]!, lease: byIndex[open[i + 3]!] ?? null });
     }
     const [first] = this.#toFind;
-    this.#readUpTo = first === undefined ? upTo : placeAfter(first.stamp - 1);
+    // no stream has this name, so the history is read anew, with the gaps that the last owner may still have had to get
+    this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
   }
 
   get readUpTo(): PatternPlace {

@@ -40,9 +40,16 @@ export class PatternBacklog {
   /** Indexes of `#cursors`, by the stamp of the next item when it was last looked up. Retention may only have raised that. */
   readonly #queue = new NodeQueue();
 
+  #gapsUpTo = 0;
+
   constructor(store: ChannelStore, upTo: number) {
     this.#store = store;
     this.upTo = upTo;
+  }
+
+  /** The stamp of the last gap that it knows of. */
+  get gapsUpTo(): number {
+    return this.#gapsUpTo;
   }
 
   /** Call it once, before `read`. */
@@ -77,7 +84,9 @@ export class PatternBacklog {
 
   #enqueue(index: number): void {
     const stamp = this.#nextStamp(index);
-    if (stamp <= this.upTo) this.#queue.push(index, stamp);
+    if (stamp > this.upTo) return;
+    this.#queue.push(index, stamp);
+    if (this.#cursors[index]!.channel.removedStamp >= stamp) this.#gapsUpTo = Math.max(this.#gapsUpTo, stamp);
   }
 
   /** The stamp of the channel's next item; infinity if there is none. A gap has the stamp of the last entry that it stands for. */

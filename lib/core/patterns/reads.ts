@@ -50,6 +50,8 @@ interface Read {
   after: PatternPlace | null;
   readonly isNow: boolean;
   readonly isStart: boolean;
+  /** The number of the last stream that was opened before it came. */
+  lastStreamId: number;
   readonly limit: number;
   readonly waitsUntil: number;
   readonly failsAt: number;
@@ -113,6 +115,7 @@ export class PatternReads {
       after: place,
       isNow: place === null,
       isStart: place === START,
+      lastStreamId: this.#lastStreamId,
       limit,
       waitsUntil,
       failsAt,
@@ -181,7 +184,7 @@ export class PatternReads {
     // the stream that is furthest on comes first, so that those behind it lose their readers
     const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
     for (const read of parked) {
-      const found = streams.find(({ stream }) => isFor(stream, read.after));
+      const found = streams.find(({ stream }) => isFor(stream, read));
       if (found !== undefined) place(read, found);
     }
     // a stream that has just begun may reach the others with its first round
@@ -195,6 +198,7 @@ export class PatternReads {
     const { placement, clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
       id: ++this.#lastStreamId,
+      name: this.#parts.core.newId(),
       iteration: placement.table.iteration,
       choice: readers.selection.choice,
       after,
@@ -225,6 +229,7 @@ export class PatternReads {
     this.#served.delete(stream.id);
     for (const read of reads) {
       if (read.isNow) read.after = null;
+      read.lastStreamId = this.#lastStreamId;
       readers.parked.add(read);
     }
     reads.clear();
@@ -268,9 +273,10 @@ export class PatternReads {
     const page = window.page(read.after!, read.limit);
     // a reader from the start expects nothing of channels that are forgotten
     const items = read.isStart ? page.items.filter(({ channel }) => channel !== '') : page.items;
-    if (items.length === 0) read.after = page.end;
+    const end = stream.positionAt(page.end);
+    if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
-    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(page.end) } : null;
+    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(end) } : null;
   }
 
   nextWakeAt(): number {
@@ -322,8 +328,11 @@ function failAll(reads: Set<Read>, error: ErrorBody): void {
   for (const read of [...reads]) if (reads.delete(read)) read.answer({ ok: false, error });
 }
 
-/** Whether the stream has what follows the place, or will have it next. `place` is null for now. */
-function isFor({ window, isCatchingUp, roundsDone }: PatternStream, place: PatternPlace | null): boolean {
+/** Whether the stream has what follows the read's place, or will have it next. */
+function isFor(stream: PatternStream, { after: place, lastStreamId }: Read): boolean {
+  const { window, isCatchingUp, roundsDone } = stream;
+  // only its own stream, or one that reads the history anew, has the gaps that the reader is still to get
+  if (place?.via !== undefined && place.via !== stream.name && stream.id <= lastStreamId) return false;
   if (window === null) return place === null;
   if (place === null) return !isCatchingUp;
   return window.reaches(place) && (place.stamp <= window.upTo + 1 || (!isCatchingUp && roundsDone > 0));

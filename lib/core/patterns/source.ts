@@ -27,6 +27,7 @@ export class PatternSource {
   #recentAfter = Number.POSITIVE_INFINITY;
   #recent: PatternItem[] = [];
   #recentBytes = 0;
+  #gapsUpTo = 0;
   /** The deletions since the last page. The reader's node may hold what they delete. */
   #deletions: PatternItem[] = [];
 
@@ -74,7 +75,8 @@ export class PatternSource {
     const upTo = Math.min(this.#sentUpTo, closed);
     const late = this.#late.between(this.selection, after, upTo);
     const items = next.items.concat(late.items);
-    return { upTo, hasMore: upTo < closed, items, deletions: this.#deletions.splice(0), ghosts: late.ghosts };
+    const deletions = this.#deletions.splice(0);
+    return { upTo, hasMore: upTo < closed, gapsUpTo: this.#gapsUpTo, items, deletions, ghosts: late.ghosts };
   }
 
   #takeRecent(upTo: number): { items: PatternItem[]; upTo: number } {
@@ -89,6 +91,7 @@ export class PatternSource {
     const { items, upTo } = yield* backlog.read(limit);
     if (upTo === backlog.upTo) this.#backlog = null;
     const forgotten = Math.min(this.#forgottenUpTo(now), backlog.upTo);
+    this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, forgotten);
     if (forgotten > this.#sentUpTo && forgotten <= upTo)
       items.push({ stamp: forgotten, rank: RANKS.ofAll, channel: '', gap: 'size' });
     return { items, upTo };

@@ -5,7 +5,7 @@
 import type { ErrorBody } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { comparePlaces, formatPlace } from '../../wire/pattern-position.js';
+import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice, PatternItem, PatternMessageOf } from '../../wire/patterns.js';
 import { RANKS } from './items.js';
 import type { PatternRequests } from './requests.js';
@@ -17,6 +17,8 @@ const OWNER_ITEMS_MIN = 50;
 
 export interface StreamSettings {
   readonly id: number;
+  /** Unique in the cluster. */
+  readonly name: string;
   readonly iteration: string;
   readonly choice: ChannelChoice;
   /** The stamp after which it begins; 0 for now. */
@@ -42,6 +44,7 @@ export class PatternStream {
   readonly #ghosts = new Set<string>();
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
+  #gapsUpTo = 0;
   #isWoken = false;
   #isClosed = false;
   #roundsBegun = 0;
@@ -56,6 +59,16 @@ export class PatternStream {
 
   get id(): number {
     return this.#settings.id;
+  }
+
+  get name(): string {
+    return this.#settings.name;
+  }
+
+  /** The place as a position. Another stream may have messages where this one has a gap, so a reader stays here until it has the gaps. */
+  positionAt<P extends PatternPlace>(place: P): P {
+    const isPastGaps = comparePlaces(place, placeAfter(this.#gapsUpTo)) >= 0;
+    return isPastGaps && place.via === undefined ? place : { ...place, via: isPastGaps ? undefined : this.name };
   }
 
   get window(): ItemWindow | null {
@@ -139,6 +152,7 @@ export class PatternStream {
       owner.pending = owner.pending.concat(page.items);
       owner.upTo = page.upTo;
       owner.hasMore = page.hasMore;
+      this.#gapsUpTo = Math.max(this.#gapsUpTo, page.gapsUpTo);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
       for (const ghost of page.ghosts) this.#ghosts.add(formatPlace(ghost));
     }
@@ -157,6 +171,9 @@ export class PatternStream {
       i > 0 && comparePlaces(item, items[i - 1]!) === 0 && item.entry?.id === items[i - 1]!.entry?.id;
     const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
     const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
-    window.append(merged, upTo);
+    window.append(
+      merged.map((item) => this.positionAt(item)),
+      upTo,
+    );
   }
 }
