@@ -126,6 +126,11 @@ export class ChannelReader {
       if (seq > progress.seq + 1 && progress.gapCount === this.#gapCount) return this.#noteHole(publisher, progress);
     }
     if (isOld || this.#hasId(m, log)) {
+      // the owner has taken the value for a new one, so it goes into the state, though not to the listeners
+      if (!isOld && m.key) {
+        (m as { repeats?: string }).repeats ??= m.id;
+        return 'new';
+      }
       // it may come from another log or publisher session than the first time, so update position and progress
       this.accept(m);
       return 'duplicate';

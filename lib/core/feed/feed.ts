@@ -37,6 +37,8 @@ const ORPHANED: FeedState = { kind: 'orphaned' };
 const EMPTY_CURSOR = new Map<LogId, number>();
 const NO_READERS: ReadonlySet<FeedReader> = new Set();
 
+const VALUE_CHARS_HASHED = 64;
+
 export class Feed {
   readonly channel: string;
   readonly slot: Slot;
@@ -274,8 +276,11 @@ export class Feed {
   }
 
   /** The hash by which the feed recognises a message that it has delivered. */
-  #hashOf({ channel, user, id, key }: Entry): number {
-    return hashOfId(channel, user, id, key === undefined ? this.#idSeed : ~this.#idSeed ^ (this.#gapCount << 20));
+  #hashOf({ channel, user, id, key, data }: Entry): number {
+    if (key === undefined) return hashOfId(channel, user, id, this.#idSeed);
+    // an owner that has forgotten an id may store another value under it, which the readers' state needs
+    const value = `${id}\n${key}\n${data.slice(0, VALUE_CHARS_HASHED)}`;
+    return hashOfId(channel, user, value, ~this.#idSeed ^ (this.#gapCount << 20));
   }
 
   deliverGap(gap: Gap): void {
