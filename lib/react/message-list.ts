@@ -11,8 +11,8 @@ export class MessageList {
     return this.#messages;
   }
 
-  has(id: string): boolean {
-    return this.#byId.has(id);
+  has({ id, user }: { readonly id: string; readonly user?: string | undefined }): boolean {
+    return !!this.#byId.get(id)?.some((message) => message.user === user);
   }
 
   push(message: Message): void {
@@ -33,20 +33,24 @@ export class MessageList {
     }
   }
 
-  delete(id: string): void {
-    for (const message of this.#byId.get(id) ?? []) this.#messages.splice(this.#messages.indexOf(message), 1);
-    this.#byId.delete(id);
+  delete(id: string, matches = (_: Message) => true): void {
+    for (const message of this.#byId.get(id)?.filter(matches) ?? []) {
+      this.#messages.splice(this.#messages.indexOf(message), 1);
+      this.#unindex(message);
+    }
   }
 
   /** Removes the oldest messages until at most `length` remain. Returns whether it removed any. */
   trim(length: number): boolean {
     const removed = this.#messages.splice(0, this.#messages.length - length);
-    for (const message of removed) {
-      const rest = this.#byId.get(message.id)!.filter((other) => other !== message);
-      if (rest.length > 0) this.#byId.set(message.id, rest);
-      else this.#byId.delete(message.id);
-    }
+    for (const message of removed) this.#unindex(message);
     return removed.length > 0;
+  }
+
+  #unindex(message: Message): void {
+    const rest = this.#byId.get(message.id)!.filter((other) => other !== message);
+    if (rest.length > 0) this.#byId.set(message.id, rest);
+    else this.#byId.delete(message.id);
   }
 
   #index(message: Message): void {

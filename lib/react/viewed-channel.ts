@@ -1,6 +1,6 @@
 /** The list of messages of one channel, shared by all components that show it. */
 import { withEdit } from '../client/edits.js';
-import type { Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
+import type { Client, Message, PublishedResult, PublishOptions, Subscription } from '../client/index.js';
 import type { OwnPublishOptions } from '../client/options.js';
 import { MessageList } from './message-list.js';
 import { View, type ViewSource, type ViewStatus } from './view.js';
@@ -16,7 +16,7 @@ export interface ViewOptions {
 }
 
 export interface ShownMessage<T = unknown> extends Message<T> {
-  /** This page has published it, and the nodes have not stored it yet. Until then its `position` is ''. */
+  /** This page has published it, or it is in the client's outbox, and the nodes have not stored it yet. Until then its `position` is ''. */
   readonly pending?: true;
 }
 
@@ -53,7 +53,7 @@ export class ViewedChannel extends View<ChannelView> {
   /** By id, in the order in which they were published. */
   readonly #pending = new Map<string, ShownMessage>();
   /**
-   * Ids of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
+   * Names of this page's messages that were added to `#stored` when their publish resolved. Each moves to its real place
    * on arrival.
    */
   readonly #unplaced = new Set<string>();
@@ -64,9 +64,11 @@ export class ViewedChannel extends View<ChannelView> {
   #olderThan: string | undefined;
   /** Edits that have arrived during `loadOlder`, which its page may lack. */
   #recentEdits: Message[] = [];
+  /** That of the subscription. Asking the source after the provider is gone would connect again. */
+  #client: Client | undefined;
   #loading: Promise<boolean> | undefined;
-  /** Ids of messages that `loadOlder` put into an empty list. If the subscription delivers them too, they are skipped. */
-  #preloadedIds = new Set<string>();
+  /** Names of messages that `loadOlder` put into an empty list. If the subscription delivers them too, they are skipped. */
+  #preloaded = new Set<string>();
 
   constructor(source: ViewSource, options: ViewOptions) {
     super(source);
@@ -74,31 +76,38 @@ export class ViewedChannel extends View<ChannelView> {
   }
 
   protected subscribe(after: string | undefined): Subscription {
-    return this.source
-      .client()
+    const client = this.source.client();
+    this.#client = client;
+    const onPending = (): void => this.renderSoon();
+    client.on('pending', onPending);
+    if (client.pending.length > 0) onPending();
+    return client
       .subscribe(this.source.channel, after === undefined ? this.#options : { after })
       .on('message', (message) => this.#onMessage(message))
       .on('edited', (edit) => this.#onEdited(edit))
       .on('deleted', ({ id }) => this.#onDeleted(id))
       .on('subscribed', () => this.set({ status: 'connected' }))
-      .on('gap', () => this.set({ gap: true }));
+      .on('gap', () => this.set({ gap: true }))
+      .on('close', () => client.off('pending', onPending));
   }
 
   async #publish(data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
     const client = this.source.client();
     const { id = randomId(), keep, key, replaces, end, echo } = options;
     const belongsInList = keep !== false && echo !== false && !key && !replaces && !end;
-    const isShown = options.id !== undefined && (this.#pending.has(id) || this.#stored.has(id));
-    if (!belongsInList || isShown) return client.publish(this.source.channel, data, options);
     const { user } = client;
+    const isShown = options.id !== undefined && (this.#pending.has(id) || this.#stored.has({ id, user }));
+    if (!belongsInList || isShown) return client.publish(this.source.channel, data, options);
     const message = { id, channel: this.source.channel, data, position: '', time: Date.now(), ...(user && { user }) };
     this.#pending.set(id, { ...message, pending: true });
     this.render();
     try {
       const result = await client.publish(this.source.channel, data, { ...options, ownId: id } as OwnPublishOptions);
       if (this.#pending.has(id)) {
-        this.#unplaced.add(id);
-        this.#stored.push({ ...message, position: result.position });
+        // the client may only have learnt its user since
+        const stored = { ...message, ...(client.user && { user: client.user }), position: result.position };
+        this.#unplaced.add(nameOf(stored));
+        this.#stored.push(stored);
       }
       return result;
     } finally {
@@ -107,10 +116,11 @@ export class ViewedChannel extends View<ChannelView> {
   }
 
   #onMessage(message: Message): void {
-    const { id } = message;
-    if (message.keep === false || message.key !== undefined || this.#preloadedIds.delete(id)) return;
-    this.#pending.delete(id);
-    if (this.#unplaced.delete(id)) this.#stored.delete(id);
+    const { id, user } = message;
+    const name = nameOf(message);
+    if (message.keep === false || message.key !== undefined || this.#preloaded.delete(name)) return;
+    if (user === this.#client!.user) this.#pending.delete(id);
+    if (this.#unplaced.delete(name)) this.#stored.delete(id, (other) => other.user === user);
     this.#stored.push(message);
     if (this.#stored.trim(MESSAGES_MAX)) this.#olderThan = undefined;
     this.renderSoon();
@@ -127,7 +137,7 @@ export class ViewedChannel extends View<ChannelView> {
     if (id === null) {
       this.#stored.trim(0);
       // new messages may have the ids of earlier ones
-      this.#preloadedIds.clear();
+      this.#preloaded.clear();
     } else {
       this.#stored.delete(id);
       this.#pending.delete(id);
@@ -136,16 +146,26 @@ export class ViewedChannel extends View<ChannelView> {
   }
 
   protected render(): void {
-    this.set({ messages: this.#stored.messages.concat([...this.#pending.values()]) });
+    const { pending = [], user } = this.#client ?? {};
+    const shown = new Map<string, ShownMessage>();
+    // the outbox comes first, because it also has what earlier pages and other tabs wrote
+    for (const { key, replaces, end, ...message } of pending) {
+      if (message.channel !== this.source.channel || key || replaces || end || this.#stored.has({ user, ...message }))
+        continue;
+      shown.set(message.id, { ...message, position: '', pending: true });
+    }
+    for (const [id, message] of this.#pending) shown.set(id, message);
+    this.set({ messages: this.#stored.messages.concat([...shown.values()]) });
   }
 
   async #loadOlder(limit: number): Promise<boolean> {
     const before = this.#olderThan ?? this.#stored.messages[0]?.position;
-    const { messages } = await this.source.client().history(this.source.channel, { before, limit });
+    const client = this.source.client();
+    const { messages } = await client.history(this.source.channel, { before, limit });
     const older = messages.filter(
-      ({ id, key }) => key === undefined && !this.#stored.has(id) && !this.#pending.has(id),
+      (m) => m.key === undefined && !this.#stored.has(m) && !(m.user === client.user && this.#pending.has(m.id)),
     );
-    if (before === undefined) this.#preloadedIds = new Set(older.map(({ id }) => id));
+    if (before === undefined) this.#preloaded = new Set(older.map(nameOf));
     this.#olderThan = messages[0]?.position ?? this.#olderThan;
     this.#stored.prepend(older.map((message) => this.#recentEdits.reduce(withEdit, message)));
     this.render();
@@ -153,9 +173,14 @@ export class ViewedChannel extends View<ChannelView> {
     // with large messages a node returns fewer than `limit`
     const oldest = messages[0]?.position;
     if (oldest === undefined) return false;
-    const rest = await this.source.client().history(this.source.channel, { before: oldest, limit: 1 });
+    const rest = await client.history(this.source.channel, { before: oldest, limit: 1 });
     return rest.messages.length > 0;
   }
+}
+
+/** Ids are unique only for each user. */
+function nameOf({ id, user = '' }: Message): string {
+  return `${id}\n${user}`;
 }
 
 /** The id has to be unique, but need not be secret, and React Native has no `crypto`. */

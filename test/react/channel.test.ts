@@ -16,6 +16,7 @@ import {
   usePresence,
 } from '../../lib/react/index.js';
 import { until } from '../client/cluster.js';
+import { MemoryStorage } from '../client/memory-storage.js';
 
 const window = new Window();
 Object.assign(globalThis, {
@@ -317,6 +318,46 @@ test.serial('a provider with a URL connects once, and disconnects when the page 
   await act(async () => root.unmount());
   await until('nobody is connected', () => clients() === 0);
   t.pass();
+});
+
+test.serial("another user's message with the same id is not taken for the pending one", async (t) => {
+  let release!: () => void;
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  const room = await open(t, createElement(List, {}), 0, {
+    onPublish: (_who, _channel, data) => released.then(() => data),
+  });
+  await untilShows(t, room, 'connected ');
+  await room.node.publish('room', 1, { id: 'same', as: 'bob' });
+  await untilShows(t, room, 'connected 1');
+  await act(async () => void channel.publish(2, { id: 'same' }));
+  await room.node.publish('room', 3, { id: 'same', as: 'cy' });
+  await untilShows(t, room, 'connected 1,3,(2 of alice)');
+  release();
+  await untilShows(t, room, 'connected 1,3,2');
+});
+
+test.serial('after a reload, the messages in the outbox are pending until they are stored', async (t) => {
+  let isOnline = false;
+  const node = await createNode({
+    port: 0,
+    onPublish: (_who, _channel, data) => until('online', () => isOnline).then(() => data),
+  });
+  t.teardown(() => node.close());
+  const options = { user: 'alice', outbox: new MemoryStorage() };
+  const before = connect(node.url, options);
+  const written = [before.publish('room', 1), before.publish('room', 2, { key: 'k' }), before.publish('other', 3)];
+  await Promise.allSettled([...written, before.close()]);
+  const page = document.createElement('main');
+  const root = createRoot(page);
+  await act(async () =>
+    root.render(createElement(HalodProvider, { url: node.url, ...options }, createElement(List, {}))),
+  );
+  await untilShows(t, { page }, 'connected (1 of alice)');
+  isOnline = true;
+  await untilShows(t, { page }, 'connected 1');
+  await act(async () => root.unmount());
 });
 
 test.serial('on a server the page is rendered without a connection', (t) => {

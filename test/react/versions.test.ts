@@ -57,8 +57,8 @@ test('a list of messages changes like an array, also if users share an id', (t) 
         }[action];
         t.deepEqual(list.messages, plain);
         t.is(
-          list.has('0'),
-          plain.some(({ id }) => id === '0'),
+          list.has({ id: '0', user: message.user }),
+          plain.some(({ id, user }) => id === '0' && user === message.user),
         );
       }
     }),
