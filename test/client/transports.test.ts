@@ -95,6 +95,13 @@ test('bytes come back as bytes, and a frame without a message fails with `bad-js
   t.throws(() => decodeFrame('3'), { code: 'bad-json' });
 });
 
+test('the bytes of edits in a page of history come back as bytes', (t) => {
+  const edit = { id: 'a', channel: 'room', position: '1~', time: 0 };
+  const page = { type: 'history', ref: 1, messages: [], position: '1~', gap: false } as const;
+  const edited = [{ ...edit, data: 'AQI=', encoding: 'base64' }];
+  t.deepEqual(decodeAllData({ ...page, edited }), { ...page, edited: [{ ...edit, data: Uint8Array.of(1, 2) }] });
+});
+
 test('a WebSocket closes even if the reason is longer than a close frame allows', async (t) => {
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1' });
   await once(server, 'listening');

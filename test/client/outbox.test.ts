@@ -1,0 +1,188 @@
+/** The outbox under virtual time. Each `Tab` is a page; a reload is a new one with the same storage. */
+import test from 'ava';
+import { dataOf, Outbox } from '../../lib/client/core/outbox.js';
+import { type OutboxOptions, saveMessage } from '../../lib/client/core/saved-message.js';
+import type { PublishOutcome } from '../../lib/wire/client.js';
+import { type ErrorCode, HalodError } from '../../lib/wire/errors.js';
+import { MemoryStorage } from './memory-storage.js';
+import { ScriptedClient } from './script.js';
+
+const HOUR_MS = 3_600_000;
+
+class Browser extends MemoryStorage {
+  time = 1_800_000_000_000;
+}
+
+class Tab {
+  readonly client: ScriptedClient;
+  pending: unknown[] = [];
+  /** The data and the code of each message that left with an error. */
+  readonly unsent: string[] = [];
+  readonly outcomes: string[] = [];
+  readonly storageErrors: unknown[] = [];
+  readonly #browser: Browser;
+  readonly #options: OutboxOptions;
+  readonly #outbox: Outbox;
+  #ref = 0;
+
+  /** Without `user` and `token`, the login is in a cookie. */
+  constructor(browser: Browser, { user, token }: { user?: string; token?: string } = {}) {
+    this.#browser = browser;
+    this.#options = { outbox: browser, user };
+    this.client = new ScriptedClient(token === undefined ? {} : { token: { value: token } }).start();
+    this.#outbox = new Outbox(this.client.core, this.#options, {
+      time: () => browser.time,
+      random: () => 0,
+      onPending: (messages) => {
+        this.pending = messages.map(dataOf);
+      },
+      onUnsent: (saved, { code }) => this.unsent.push(`${dataOf(saved)} ${code}`),
+      onStorageError: (error) => this.storageErrors.push(error),
+    });
+    this.client.core.onHeard = (message, now) => this.#outbox.onMessage(message, now);
+    this.wait(0);
+  }
+
+  write(...texts: string[]): this {
+    for (const text of texts) {
+      const item = { channel: 'room', data: JSON.stringify(text) };
+      const key = saveMessage(this.#options, this.client.core, item, text, this.#browser.time);
+      this.#outbox.add(key, (outcome) => this.outcomes.push('error' in outcome ? outcome.error.code : outcome.id));
+    }
+    return this.wait(0);
+  }
+
+  connect(user: string): this {
+    this.client.accept({ user });
+    return this.wait(0);
+  }
+
+  lose(): this {
+    this.client.lose(this.client.newestConnection);
+    return this.wait(1_000);
+  }
+
+  wait(ms: number): this {
+    this.#browser.time += ms;
+    this.client.advance(ms);
+    this.#outbox.step(this.client.now);
+    return this;
+  }
+
+  /** The ids that were sent since the last call. */
+  sent(): string[] {
+    const frames = this.client.takeSent(this.client.newestConnection, 'publish');
+    this.#ref = frames.at(-1)?.ref ?? this.#ref;
+    return frames.map(({ messages }) => messages[0]!.id!);
+  }
+
+  /** Answers the latest attempt. */
+  answer(code?: ErrorCode): this {
+    this.sent();
+    const stored = { id: 'stored', channel: 'room', position: '1~', copies: 2 };
+    const outcome: PublishOutcome = code ? { error: new HalodError(code).toBody() } : stored;
+    this.client.receive(this.client.newestConnection, { type: 'published', ref: this.#ref, results: [outcome] });
+    return this.wait(0);
+  }
+}
+
+const tokenOf = (sub: string): string => `e30.${Buffer.from(JSON.stringify({ sub })).toString('base64url')}.secret`;
+
+test('messages outlast a reload and hours offline, and leave one at a time, in order, even if the clock was set back', (t) => {
+  const browser = new Browser();
+  new Tab(browser, { user: 'ann' }).write('z', 'y').wait(-HOUR_MS).write('x');
+  browser.time += 9 * HOUR_MS;
+  const tab = new Tab(browser, { user: 'ann' });
+  t.deepEqual(tab.pending, ['z', 'y', 'x']);
+  t.deepEqual([tab.connect('ann').sent(), tab.answer().sent(), tab.answer().sent()], [['z'], ['y'], ['x']]);
+  t.deepEqual([tab.answer().pending, tab.unsent], [[], []]);
+});
+
+test('a tab learns the outcome of a message that another tab has sent, and never sends it again', (t) => {
+  const browser = new Browser();
+  const offline = new Tab(browser, { user: 'ann' }).write('a', 'b');
+  new Tab(browser).connect('ann').answer().answer('forbidden');
+  browser.time += HOUR_MS / 2;
+  t.deepEqual([offline.connect('ann').sent(), offline.outcomes], [[], ['stored', 'forbidden']]);
+  t.deepEqual([...browser.items.keys()].sort(), ['halod:count', 'halod:user']);
+});
+
+for (const other of ['bob', '']) {
+  test(`messages wait for their user while the connection is that of ${other || 'no user'}`, (t) => {
+    const tab = new Tab(new Browser()).connect('ann').write('in flight').lose().write('offline');
+    t.deepEqual([tab.connect(other).sent(), tab.pending], [[], []]);
+    t.deepEqual(tab.write('own').sent(), ['own']);
+    t.deepEqual([tab.lose().connect('ann').sent(), tab.answer().sent()], [['in flight'], ['offline']]);
+  });
+}
+
+test('a token names the author before the first connection, and its signature is not saved', (t) => {
+  const browser = new Browser();
+  new Tab(browser, { token: tokenOf('zoë') }).write('a');
+  t.notRegex([...browser.items.values()].join(), /secret/);
+  t.deepEqual([new Tab(browser).connect('bob').sent(), new Tab(browser).connect('zoë').sent()], [[], ['a']]);
+});
+
+test('what a page wrote without knowing its user is sent only if the login is the same before and after', (t) => {
+  for (const [next, sent, unsent] of [
+    ['ann', ['a'], []],
+    ['bob', [], ['a forbidden']],
+  ] as const) {
+    const browser = new Browser();
+    new Tab(browser).connect('ann');
+    t.deepEqual(new Tab(browser).write('a').pending, ['a']);
+    const tab = new Tab(browser).connect(next);
+    t.deepEqual([tab.sent(), tab.unsent], [sent, unsent]);
+  }
+});
+
+test('after a login, a page may write before its first connection, unless an attempt to connect has failed', (t) => {
+  const browser = new Browser();
+  new Tab(browser).connect('ann');
+  t.deepEqual(new Tab(browser).write('a').connect('bob').sent(), ['a']);
+  t.deepEqual(new Tab(browser).write('b').lose().connect('cy').outcomes, ['forbidden']);
+});
+
+test('a message that was perhaps stored is sent again only while its id is surely taken', (t) => {
+  for (const [awayMs, sent, unsent] of [
+    [80_000, ['a'], []],
+    [100_000, ['b'], ['a unknown']],
+  ] as const) {
+    const browser = new Browser();
+    new Tab(browser).connect('ann').write('a', 'b');
+    browser.time += awayMs;
+    const tab = new Tab(browser).connect('ann');
+    t.deepEqual([tab.sent(), tab.unsent], [sent, unsent]);
+  }
+});
+
+test('an attempt that surely stored nothing does not count', (t) => {
+  const browser = new Browser();
+  new Tab(browser).connect('ann').write('a').answer('too-many');
+  browser.time += HOUR_MS;
+  t.deepEqual(new Tab(browser).connect('ann').answer('forbidden').unsent, ['a forbidden']);
+});
+
+test('a refusal after an attempt without an answer is `unknown`', (t) => {
+  const tab = new Tab(new Browser()).connect('ann').write('a').lose().connect('ann').answer('forbidden');
+  t.deepEqual(tab.outcomes, ['unknown']);
+});
+
+test('a full storage is still emptied, and a failing one is reported once', (t) => {
+  const browser = new Browser();
+  const tab = new Tab(browser).connect('ann').lose().write('a', 'b');
+  browser.charsMax = browser.chars;
+  t.deepEqual(tab.connect('ann').answer().sent(), ['b']);
+  browser.charsMax = 0;
+  t.is(tab.answer('timeout').wait(1_000).wait(1_000).storageErrors.length, 1);
+  browser.charsMax = Number.POSITIVE_INFINITY;
+  t.deepEqual(tab.wait(1_000).sent(), ['b']);
+});
+
+test('a damaged entry is reported and removed, and the keys of the app stay', (t) => {
+  const browser = new Browser();
+  browser.setItem('halod:1:x', '{"message":');
+  browser.setItem('theme', 'dark');
+  t.is(new Tab(browser).storageErrors.length, 1);
+  t.deepEqual([...browser.items.keys()], ['theme']);
+});
