@@ -11,7 +11,7 @@ import { launch } from '../console/chromium.js';
 import { testsThatNeed } from '../needs.js';
 import { startNode, until } from '../node/running.js';
 import { CHROMIUM } from '../programs.js';
-import { MemoryStorage } from './memory-storage.js';
+import { MemoryStorage } from '../sim/model/memory-storage.js';
 
 test('bytes are saved before `publish` returns, `keep: false` never is, and a full storage rejects', async (t) => {
   const node = await startNode(t);

@@ -4,7 +4,7 @@ import { dataOf, Outbox } from '../../lib/client/core/outbox.js';
 import { type OutboxOptions, saveMessage } from '../../lib/client/core/saved-message.js';
 import type { PublishOutcome } from '../../lib/wire/client.js';
 import { type ErrorCode, HalodError } from '../../lib/wire/errors.js';
-import { MemoryStorage } from './memory-storage.js';
+import { MemoryStorage } from '../sim/model/memory-storage.js';
 import { ScriptedClient } from './script.js';
 
 const HOUR_MS = 3_600_000;

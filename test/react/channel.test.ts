@@ -16,7 +16,7 @@ import {
   usePresence,
 } from '../../lib/react/index.js';
 import { until } from '../client/cluster.js';
-import { MemoryStorage } from '../client/memory-storage.js';
+import { MemoryStorage } from '../sim/model/memory-storage.js';
 
 const window = new Window();
 Object.assign(globalThis, {

@@ -1,5 +1,12 @@
 /** The calls of the model's users (test/sim/model) to real nodes: with halod's client over every transport, and with plain HTTP. */
-import { type Client, connect, type HalodError, type Subscription } from '../../../lib/client/index.js';
+import {
+  type Client,
+  connect,
+  type HalodError,
+  type Message,
+  type OutboxStorage,
+  type Subscription,
+} from '../../../lib/client/index.js';
 import type { ErrorBody } from '../../../lib/wire/errors.js';
 import {
   type ClientDoor,
@@ -28,9 +35,9 @@ export class LibraryDoor implements ClientDoor {
   readonly client: Client;
   readonly #subscriptions = new Map<string, Subscription>();
 
-  constructor(urls: readonly string[], user: string, transport: 'websocket' | 'sse' | 'poll') {
+  constructor(urls: readonly string[], user: string, transport: 'websocket' | 'sse' | 'poll', outbox?: OutboxStorage) {
     // failures show in the answers and in the events of subscriptions
-    this.client = connect(urls, { user, transports: [transport] }).on('error', () => undefined);
+    this.client = connect(urls, { user, transports: [transport], outbox }).on('error', () => undefined);
   }
 
   write(write: Write, done: (answer: WriteAnswer) => void): void {
@@ -49,8 +56,8 @@ export class LibraryDoor implements ClientDoor {
     const subscription = this.client.subscribe(reading.channel, { after, state: true });
     this.#subscriptions.set(reading.channel, subscription);
     const { events } = reading;
-    const onMessage = ({ id, data }: { readonly id: string; readonly data: unknown }): void => {
-      for (const text of textsIn(data)) events.push({ at: performance.now(), type: 'message', text, id });
+    const onMessage = ({ id, data, user }: Message): void => {
+      for (const text of textsIn(data)) events.push({ at: performance.now(), type: 'message', text, id, user });
     };
     subscription.on('message', onMessage).on('edited', onMessage);
     subscription.on('deleted', ({ id }) => events.push({ at: performance.now(), type: 'deleted', id }));

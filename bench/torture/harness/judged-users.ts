@@ -5,9 +5,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import { Callers } from '../../../test/sim/model/callers.js';
 import { describeHistory, NEVER, type Outage } from '../../../test/sim/model/history.js';
+import { OutboxUsers } from '../../../test/sim/model/outbox-users.js';
 import { judge } from '../../../test/sim/model/rules.js';
 import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
-import type { SeededRandom } from '../../../test/sim/world-random.js';
+import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
 import { until } from './cluster.js';
 import { HttpDoor, LibraryDoor } from './doors.js';
@@ -52,6 +53,7 @@ export class JudgedUsers {
   /** By round and user. */
   readonly #clients = new Map<string, LibraryDoor>();
   readonly #timers: NodeJS.Timeout[];
+  readonly #browser: OutboxUsers;
   #mix!: OperationMix;
   #rounds = 0;
 
@@ -67,6 +69,7 @@ export class JudgedUsers {
       node: (number) => new HttpDoor(cluster.urls[number % cluster.urls.length]!),
     });
     this.#beginRound();
+    this.#browser = this.#startBrowser();
     this.#timers = [
       setInterval(() => this.#beginRound(), ROUND_MS),
       setInterval(() => this.#mix.next().map((operation) => this.#callers.perform(operation)), OPERATION_INTERVAL_MS),
@@ -90,7 +93,9 @@ export class JudgedUsers {
     const callers = this.#callers;
     const { history } = callers;
     for (const timer of this.#timers) clearInterval(timer);
+    this.#browser.calmDown();
     await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0);
+    this.#browser.end();
     await pause(SETTLE_MS);
     for (const url of cluster.urls) {
       await this.#readBackup(url);
@@ -125,6 +130,25 @@ export class JudgedUsers {
         { name: 'judged: broken rules', value: violations.length, goalMax: 0 },
       ],
     };
+  }
+
+  #startBrowser(): OutboxUsers {
+    const random = new SeededRandom(this.#random.below(2 ** 30), 12);
+    const browser = new OutboxUsers(
+      {
+        now: () => performance.now(),
+        after: (ms, run) => void setTimeout(run, ms),
+        channels: () => this.#channels.slice(-3),
+        open: (_, { user }, outbox) => {
+          const door = new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS), outbox);
+          return { write: (write, done) => door.write(write, done), close: () => void door.client.close() };
+        },
+      },
+      this.#callers.history,
+      random,
+    );
+    browser.act();
+    return browser;
   }
 
   #beginRound(): void {

@@ -135,6 +135,9 @@ export class Outbox {
     const c = this.#core.manager.readyMain;
     if (c === null || c === this.#knownConnection) return;
     this.#knownConnection = c;
+    if (storage.getItem(LAST_USER_KEY) === c.user) return;
+    // removed first, so that a full storage does not go on naming the previous user
+    storage.removeItem(LAST_USER_KEY);
     storage.setItem(LAST_USER_KEY, c.user);
   }
 
@@ -219,7 +222,8 @@ export class Outbox {
     if (!('error' in outcome)) return this.#end(key, saved, outcome);
     const { code, message, retry } = outcome.error;
     const others = (saved.attempts ?? 1) - 1;
-    // over HTTP each request carries the current cookie or token, and a new connection finds out whose it is
+    // over HTTP each request carries the current cookie or token, and a new connection finds out whose it is;
+    // but no login helps where only apps may publish
     const isOtherLogin = code === 'unauthorized' && !/API key/.test(message);
     if (!retry && !isOtherLogin) {
       const isCertain = others === 0 || /refused|exists|deleted/.test(code);

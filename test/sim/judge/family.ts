@@ -11,7 +11,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
   profiles: ['swarm'],
   scenarioOf: makeJudgeScenario,
   run: runJudge,
-  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, rests } }) =>
+  describe: ({ scenario: { nodes, timing, options, channels, relay, hasMany, hasOutbox, rests } }) =>
     [
       `${nodes} nodes (${timing}), copies ${options.copies}, acks ${options.acks}`,
       ...channels.map((name, i) => {
@@ -20,6 +20,7 @@ export const FAMILY: Family<JudgeScenario, JudgeOutcome> = {
       }),
       ...(relay ? ['relay'] : []),
       ...(hasMany ? ['a pattern and a group'] : []),
+      ...(hasOutbox ? ['an outbox'] : []),
       ...(rests ? ['rests'] : []),
     ].join('; '),
   countsOf: ({ scenario, history }) =>

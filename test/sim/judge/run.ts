@@ -7,6 +7,7 @@ import type { Print, SimViolation } from '../family.js';
 import { Callers } from '../model/callers.js';
 import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '../model/history.js';
 import { ManyReaders } from '../model/many-readers.js';
+import { OutboxUsers, TABS } from '../model/outbox-users.js';
 import { judge } from '../model/rules.js';
 import { USERS } from '../model/workload.js';
 import { LAN } from '../network-options.js';
@@ -15,6 +16,7 @@ import type { ProcessPorts, Program } from '../world-hosts.js';
 import { SeededRandom } from '../world-random.js';
 import { SimulatedManyDoor } from './many-door.js';
 import { NodeDoor } from './node-door.js';
+import { PageProgram } from './page-program.js';
 import {
   type CutKind,
   type JudgeFault,
@@ -38,6 +40,7 @@ const SETTLE_MS = 11_000;
 const AWAY_MS = 8_100;
 const RETURN_MS = 2_500;
 const MEET_MS = 2_000;
+const TABS_FROM = NODES_MAX + USERS.length;
 const POLL_MS = 100;
 const REST_MS = 16.5 * 60_000;
 /** A client gives up after 30 s. */
@@ -57,6 +60,7 @@ class JudgeRun {
   readonly #members: number[];
   /** The hosts whose nodes are down or leave. */
   readonly #stopped = new Set<number>();
+  #newPage!: (ports: ProcessPorts) => PageProgram;
   #hook = { ms: 0, until: 0 };
 
   constructor(scenario: JudgeScenario, print: Print | undefined) {
@@ -65,7 +69,7 @@ class JudgeRun {
     this.#members = Array.from({ length: scenario.nodes }, (_, i) => i);
     const world = new World({
       seed: scenario.seed,
-      hosts: NODES_MAX + USERS.length,
+      hosts: TABS_FROM + (scenario.hasOutbox ? TABS : 0),
       network: { ...LAN, lossMode: 'break', killLosesSuffix: true },
       program: (ports) => this.#newProgram(ports),
     });
@@ -85,8 +89,10 @@ class JudgeRun {
     for (const i of USERS.keys()) world.at(USERS_START_MS - 100, () => world.start(NODES_MAX + i));
     for (const step of scenario.faults) world.at(step.at, () => this.#take(step));
     const many = scenario.hasMany ? this.#startMany() : null;
+    const browser = scenario.hasOutbox ? this.#startBrowser() : null;
     try {
       world.run(scenario.endsAt + 1);
+      browser?.calmDown();
       many?.calmDown();
       const isBusy = () => history.outages.some(({ to }) => to === NEVER) || this.#callers.unanswered > 0;
       for (const until = world.now + ANSWER_MS; isBusy() && world.now < until; ) world.run(world.now + 500);
@@ -95,6 +101,7 @@ class JudgeRun {
       many?.addReader('start');
       this.#lookAfter(SETTLE_MS);
       many?.end();
+      browser?.end();
       this.#bringUsersBack();
       if (scenario.rests) this.#rest();
       const limitsOf = (channel: string) => ({
@@ -125,6 +132,28 @@ class JudgeRun {
     return many;
   }
 
+  #startBrowser(): OutboxUsers {
+    const [world, { seed, channels, nodes, relay }] = [this.#world, this.#scenario];
+    const urls = world.hosts.slice(0, nodes).map(({ url }) => url);
+    const browser = new OutboxUsers(
+      {
+        now: () => this.#time,
+        after: (ms, run) => world.at(world.now + ms, run),
+        channels: () => channels,
+        open: (tab, { user, isNamed }, outbox) => {
+          this.#newPage = (ports) =>
+            new PageProgram({ urls, user, relay }, { outbox, ...(isNamed && { user }) }, world, ports);
+          world.start(TABS_FROM + tab);
+          return world.hosts[TABS_FROM + tab]!.process!.program as PageProgram;
+        },
+      },
+      this.#callers.history,
+      new SeededRandom(seed, 12),
+    );
+    world.at(USERS_START_MS + 200, () => browser.act());
+    return browser;
+  }
+
   get #time(): number {
     return this.#world.now + this.#world.jumpedMs;
   }
@@ -132,6 +161,7 @@ class JudgeRun {
   #newProgram(ports: ProcessPorts): Program {
     const { nodes, options, timing, relay } = this.#scenario;
     const urls = this.#world.hosts.slice(0, nodes).map(({ url }) => url);
+    if (ports.host >= TABS_FROM) return this.#newPage(ports);
     if (ports.host >= NODES_MAX)
       return new UserProgram(USERS[ports.host - NODES_MAX]!, urls, relay, this.#world, ports);
     const log = (host: number, topic: string, text: string): void => {

@@ -36,6 +36,8 @@ export interface JudgeScenario {
   readonly relay: boolean;
   /** A pattern and a group read the channels too. */
   readonly hasMany: boolean;
+  /** Two more users write through an outbox. */
+  readonly hasOutbox: boolean;
   /** Faults and operations, so that a failing run is reduced to those that it needs. */
   readonly faults: readonly Step[];
   readonly endsAt: number;
@@ -90,7 +92,20 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
   steps.sort((a, b) => a.at - b.at);
   const rests = random.chance(isFull ? 0.4 : 0.03);
   const [relay, hasMany] = [random.chance(0.3), random.chance(0.25)];
-  return { seed, profile, nodes, timing, options, channels, relay, hasMany, faults: steps, endsAt, rests };
+  return {
+    seed,
+    profile,
+    nodes,
+    timing,
+    options,
+    channels,
+    relay,
+    hasMany,
+    hasOutbox: seed % 5 === 0,
+    faults: steps,
+    endsAt,
+    rests,
+  };
 }
 
 function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { faults: Step[]; endsAt: number } {

@@ -136,7 +136,8 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     const { events } = room.reading;
     // as in the library, a value that a node publishes again only changes the state
     const texts = message.delete || message.repeats !== undefined ? [] : textsIn(message.data);
-    for (const text of texts) events.push({ at: this.#time, type: 'message', text, id: message.id });
+    for (const text of texts)
+      events.push({ at: this.#time, type: 'message', text, id: message.id, user: message.user });
     if (message.delete) events.push({ at: this.#time, type: 'deleted', id: message.data as string | null });
     if (message.delete && message.data === null) return this.#reload(room);
     if (!message.delete && message.key === undefined) return;

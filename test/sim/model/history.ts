@@ -25,7 +25,9 @@ export interface Write {
   readonly isBound?: boolean | undefined;
   /** The caller itself has sent it again, after an attempt that may have been stored. */
   wasRepeated?: boolean;
-  readonly calledAt: number;
+  /** It was in an outbox when a page was closed, so it may have waited for its user to come back. */
+  wasLeft?: boolean;
+  calledAt: number;
   returnedAt: number;
   /** `unknown`: it may or may not be stored. Any other text is the code of a refusal. */
   outcome: 'stored' | 'unknown' | (string & {});
@@ -42,7 +44,7 @@ export interface Read {
 }
 
 export type ReaderEvent = { readonly at: number } & (
-  | { readonly type: 'message'; readonly text: string; readonly id: string }
+  | { readonly type: 'message'; readonly text: string; readonly id: string; readonly user?: string | undefined }
   /** `id` is null if the channel was cleared. */
   | { readonly type: 'deleted'; readonly id: string | null }
   | { readonly type: 'gap' }

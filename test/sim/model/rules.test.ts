@@ -40,7 +40,7 @@ class Story {
       if (text === 'gap') return { at: 50_000, type: 'gap' };
       return text === 'cleared'
         ? { at: 50_000, type: 'deleted', id: null }
-        : { at: 50_000, type: 'message', text, id: text };
+        : { at: 50_000, type: 'message', text, id: text, user: 'ann' };
     });
     const times = { calledAt: 0, subscribedAt: 0, endedAt: until * 1_000 };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events });
@@ -97,6 +97,12 @@ const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
 const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
+  [
+    'a message is stored as that of another user',
+    'own-login',
+    story().write(1, 'publish', 'x', { user: 'bob' }).reader(100, 'x'),
+    one().reader(100, 'x'),
+  ],
   ['two workers have one channel at once', 'one-worker', two().job(3, 5).job(4, 6), two().job(3, 4).job(4, 6)],
   [
     'a pattern gives two messages in the wrong order',

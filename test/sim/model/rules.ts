@@ -19,6 +19,7 @@ export const RULES = [
   'refused-is-not-stored',
   'stored-once',
   'in-order',
+  'own-login',
   'gone-is-gone',
   'gone-from-files',
   'newest-value',
@@ -117,6 +118,7 @@ class Judge {
     const isLate = returnedAt > calledAt + ANSWER_MS;
     if (
       (hasCause === undefined || isLate) &&
+      !write.wasLeft &&
       this.#timeline.isSteady(calledAt, Math.min(returnedAt, calledAt + ANSWER_MS))
     )
       report('available', 'failed or waited, although enough nodes were up');
@@ -277,6 +279,8 @@ class Judge {
             !this.#mayRepeat(reading, write, event.at)
           )
             this.#report('delivered-once', event.at, `${where} got twice`, write);
+          if (event.user !== undefined && event.user !== write.user)
+            this.#report('own-login', event.at, `${where} got as a message of ${event.user}`, write);
           received.set(write, event.id);
           screen.set(write, write.target ?? event.id);
         }

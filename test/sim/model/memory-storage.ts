@@ -1,5 +1,5 @@
 /** A `localStorage` in memory. */
-import type { OutboxStorage } from '../../lib/client/core/saved-message.js';
+import type { OutboxStorage } from '../../../lib/client/core/saved-message.js';
 
 export class MemoryStorage implements OutboxStorage {
   readonly items = new Map<string, string>();
