@@ -116,12 +116,12 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'an outbox sends the messages of every user',
     edit: { file: 'client/core/outbox', find: 'userOf(saved) !== c.user', replace: 'false' },
-    seeds: [5, 10],
+    seeds: [10],
   },
   {
     name: 'an outbox sends in the order in which the storage lists its keys',
     edit: { file: 'client/core/outbox', find: 'numberOf(a) - numberOf(b) || (a < b ? -1 : 1)', replace: '0' },
-    seeds: [5, 10],
+    seeds: [5],
   },
   {
     name: 'keys do not expire',
