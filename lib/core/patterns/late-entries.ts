@@ -6,6 +6,7 @@ import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
+import type { Copies } from '../channel/copies.js';
 import type { ChannelStore } from '../channel/store.js';
 import { RANKS, slotOfPlace, storedItem } from './items.js';
 import type { Selection } from './selection.js';
@@ -25,10 +26,12 @@ interface LateRecord {
 
 export class LateEntries {
   readonly #store: ChannelStore;
+  readonly #copies: Copies;
   #records: LateRecord[] = [];
 
-  constructor(store: ChannelStore) {
+  constructor(store: ChannelStore, copies: Copies) {
     this.#store = store;
+    this.#copies = copies;
   }
 
   /** `address`: of the late entry; undefined if entries have come that retention had already removed. */
@@ -54,13 +57,18 @@ export class LateEntries {
 
   /** The items with stamps above `after` and up to `upTo`, and the ghosts of all that follow `after`. */
   between(selection: Selection, after: number, upTo: number): { items: PatternItem[]; ghosts: PatternPlace[] } {
-    const records = this.#records.filter(
-      ({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)),
-    );
+    const records = this.#records
+      .filter(({ place, channel }) => place.stamp > after && (channel === '' || selection.includes(channel)))
+      // a node that no longer holds the slot hears of no deletions, so it can only report a gap
+      .map((record) => (this.#holds(record) ? record : { ...record, ghost: null }));
     return {
       items: records.filter(({ place }) => place.stamp <= upTo).flatMap((record) => this.#itemsOf(record)),
       ghosts: records.flatMap(({ ghost }) => ghost ?? []),
     };
+  }
+
+  #holds({ place }: LateRecord): boolean {
+    return this.#copies.isHolder(this.#copies.self.id, slotOfPlace(place));
   }
 
   #itemsOf({ place, channel: name, ghost }: LateRecord): PatternItem[] {

@@ -55,7 +55,7 @@ export class PatternSources {
   constructor(parts: SourceParts, requests: PatternRequests) {
     this.#parts = parts;
     this.#requests = requests;
-    this.#late = new LateEntries(parts.channels.store);
+    this.#late = new LateEntries(parts.channels.store, parts.channels.copies);
   }
 
   get size(): number {
