@@ -10,28 +10,29 @@ test('no value of the client, nor the type as which it is used, has two properti
   const options = { strict: true, target: ts.ScriptTarget.ES2023, module: ts.ModuleKind.NodeNext, types: [] };
   const program = ts.createProgram([join(ROOT, 'lib/client/browser.ts')], options);
   const checker = program.getTypeChecker();
-  const known = new Map<ts.Type | undefined, string[]>([[undefined, []]]);
-  const namesOf = (type: ts.Type | undefined): string[] => {
-    if (!known.has(type)) {
-      const names = type!.isUnion() ? type.types.flatMap(namesOf) : type!.getProperties().map(({ name }) => name);
-      known.set(
-        type,
-        names.filter((name) => short.has(name) || name.length === 1),
-      );
-    }
-    return known.get(type)!;
-  };
+  // a value has only one type of a union
+  const membersOf = (type: ts.Type): ts.Type[] => (type.isUnion() ? type.types : [type]);
   const clashes = new Set<string>();
+  const checked = new Map<ts.Type, Set<ts.Type>>();
+  const check = (type: ts.Type, usedAs: ts.Type): void => {
+    if (checked.get(type)?.has(usedAs)) return;
+    checked.set(type, (checked.get(type) ?? new Set()).add(usedAs));
+    const owners = new Map<string, string>();
+    for (const { name } of [...type.getProperties(), ...usedAs.getProperties()]) {
+      const letter = short.get(name) ?? name;
+      if ((owners.get(letter) ?? name) !== name) clashes.add(`${owners.get(letter)} and ${name}`);
+      owners.set(letter, name);
+    }
+  };
   const visit = (node: ts.Node): void => {
     if (ts.isObjectLiteralExpression(node) || ts.isIdentifier(node) || node.kind === ts.SyntaxKind.ThisKeyword) {
-      const owners = new Map<string, string>();
-      for (const name of [checker.getTypeAtLocation(node), checker.getContextualType(node as ts.Expression)].flatMap(
-        namesOf,
-      )) {
-        const letter = short.get(name) ?? name;
-        if ((owners.get(letter) ?? name) !== name) clashes.add(`${owners.get(letter)} and ${name}`);
-        owners.set(letter, name);
-      }
+      // the compiler gives `b` in `a ?? b` the context of `a`, although it is not used as that
+      const { parent } = node;
+      const isFallback =
+        ts.isBinaryExpression(parent) && parent.operatorToken.kind === ts.SyntaxKind.QuestionQuestionToken;
+      const usedAs = checker.getContextualType(isFallback ? parent : (node as ts.Expression));
+      for (const type of membersOf(checker.getTypeAtLocation(node)))
+        for (const other of membersOf(usedAs ?? type)) check(type, other);
     }
     ts.forEachChild(node, visit);
   };

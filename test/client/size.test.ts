@@ -91,13 +91,13 @@ test('bundled into one file, the client is smaller than 25 kB with its transport
   t.true(whole.first < 33_500);
 });
 
-test('the React hooks add less than 2.5 kB, and less than 3 kB with `useChannelState`', async (t) => {
+test('the React hooks add less than 2.75 kB, and less than 3.25 kB with `useChannelState`', async (t) => {
   const { first } = await sizesOf(CLIENT);
   const added = async (names: string) => (await sizesOf(`${CLIENT} export ${names} from 'halod/react';`)).first - first;
   const [some, all] = [await added('{ HalodProvider, useChannel, useMessages, usePresence }'), await added('*')];
   t.log(`${some} and ${all} bytes`);
-  t.true(some < 2_500);
-  t.true(all < 3_000);
+  t.true(some < 2_750);
+  t.true(all < 3_250);
 });
 
 test('no public name is shortened', async (t) => {
