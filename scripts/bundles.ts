@@ -2,6 +2,7 @@
  * What the package offers besides its modules: the client minified for pages, the same in one file for script tags and for tools
  * that only load CommonJS, types for projects that compile to CommonJS, and the script of the console.
  */
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
@@ -23,15 +24,19 @@ export async function writeBundles(out: string): Promise<void> {
   // the names of chunks change with their content
   await rm(outdir, { recursive: true, force: true });
   // white space stays, because with it would go the comments that let an app's bundler drop unused code
-  await build({
+  const split = {
     ...client,
     plugins: [await forPages(lib, entry, true)],
     outdir,
-    format: 'esm',
+    format: 'esm' as const,
     splitting: true,
     minifyIdentifiers: true,
     minifySyntax: true,
-  });
+  };
+  // one hash in the names of all chunks compresses better than one for each
+  const hash = createHash('sha256');
+  for (const { contents } of (await build({ ...split, write: false })).outputFiles) hash.update(contents);
+  await build({ ...split, chunkNames: `[name]-${hash.digest('hex').slice(0, 6)}` });
   await build({
     ...client,
     plugins: [await forPages(lib, entry, false)],
@@ -80,6 +85,16 @@ const LOOK_UP = new RegExp(`\\b(${Object.keys(TABLES).join('|')})\\.(\\w+)`, 'g'
 /** Words that the client only compares with each other, and that neither applications nor nodes see. */
 const STATES = 'ready opening greeting waiting sent queued done later elsewhere stop new hole duplicate'.split(' ');
 const STATE = new RegExp(`'(${STATES.join('|')})'`, 'g');
+/** The bundle begins with these. gzip only looks back 32 kB, so keeping the core's modules together at the end saves 0.1 kB. */
+const FIRST_MODULES = [
+  'socket',
+  '../wire/position',
+  'options',
+  'transports/transport-selector',
+  'core/saved-message',
+  'runtime',
+  'shared-channel',
+];
 const OWN_IMPORT = /\bimport\('\.[^']+'\)/g;
 
 /**
@@ -106,6 +121,7 @@ async function forPages(lib: string, entry: string, isSplit: boolean): Promise<P
         );
         if (path.startsWith(resolve(lib, 'client')))
           code = code.replace(STATE, (_, word) => `(${STATES.indexOf(word) + 1})`);
+        if (path === entry) code = FIRST_MODULES.map((name) => `import './${name}.js';\n`).join('') + code;
         const retried = isSplit ? code.replace(OWN_IMPORT, '$&.catch(importAgain)') : code;
         if (retried !== code) code = `import { importAgain } from ${JSON.stringify(importAgain)};\n${retried}`;
         return { contents: loadedOnUse.has(path) ? `import ${JSON.stringify(entry)};\n${code}` : code };

@@ -233,7 +233,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       (await this.#loadPatterns())?.runPattern(subscription, options, {
         client: this,
         core: this.#core,
-        query: (request) => this.#query({ type: 'history', ...request }, true),
+        query: (request) => this.#query(request, true),
         isForApplication: (message) => this.#isForApplication(message),
         onActive: () => {
           this.#startingPatterns--;

@@ -1,11 +1,10 @@
 /** A subscription to all channels that match a pattern. The code that runs it is loaded on demand. */
 import type { WireMessage } from '../wire/client.js';
 import type { PatternEvents, PatternState } from '../wire/queries.js';
-import { Emitter, type Listener } from './emitter.js';
+import { Emitter } from './emitter.js';
 
 /** What the loaded code does for a subscription. */
 interface Running extends AsyncIterable<WireMessage> {
-  wake(): void;
   end(): void;
 }
 
@@ -28,11 +27,6 @@ export class PatternSubscription<T = unknown>
     super();
     this.match = match;
     this.#running = run(this);
-  }
-
-  override on<K extends keyof PatternEvents<T>>(event: K, listener: Listener<PatternEvents<T>[K]>): this {
-    void this.#running.then((running) => running?.wake());
-    return super.on(event, listener);
   }
 
   close(): void {

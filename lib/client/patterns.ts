@@ -23,7 +23,7 @@ export interface PatternCalls {
     off(event: 'state', listener: (state: ClientState) => void): unknown;
   };
   readonly core: Pick<ClientCore, 'token' | 'isClosed'>;
-  query(request: PageQuestion): Promise<PageAnswer>;
+  query(request: PageQuestion & { readonly type: 'history' }): Promise<PageAnswer>;
   isForApplication(message: WireMessage): boolean;
   /** Called when a subscription that `ready()` waits for has become active or was closed. */
   onActive(): void;
@@ -63,6 +63,12 @@ export function runPattern(
     client.off('state', onState);
     onSettled();
   });
+  // here and not in the class, which every page loads
+  const { on } = subscription;
+  subscription.on = (event, listener) => {
+    reader.wake();
+    return on.call(subscription, event, listener as never);
+  };
   try {
     checkOptions(options, ['after', 'state']);
     checkPattern(subscription.match);
@@ -80,7 +86,7 @@ export function runPattern(
 async function ask(request: PageQuestion, { core, query }: PatternCalls, isActive: boolean): Promise<PageAnswer> {
   const { token } = core;
   try {
-    return await query(request);
+    return await query({ type: 'history', ...request });
   } catch (error) {
     const { code } = error as HalodError;
     // an older node ignores `match`, and misses the channel
@@ -89,6 +95,6 @@ async function ask(request: PageQuestion, { core, query }: PatternCalls, isActiv
     const mayHelp = code === 'unauthorized' || (code === 'forbidden' && !isActive);
     if (!mayHelp || core.isClosed || !token.request()) throw error;
     while (token.isAwaited) await pause(TOKEN_CHECK_MS);
-    return query(request);
+    return query({ type: 'history', ...request });
   }
 }

@@ -214,9 +214,9 @@ export class Outbox {
 
   #onAnswer(attempt: Attempt, outcome: PublishOutcome, now: number): void {
     const { key, conn, tries } = attempt;
-    const { retryBaseMs, retryCapMs } = CLIENT_LIMITS;
     attempt.ref = this.stepAt = 0;
-    attempt.retryAt = now + ceilingMs(retryBaseMs, retryCapMs, tries) * (0.5 + this.#ports.random() / 2);
+    attempt.retryAt =
+      now + ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, tries) * (0.5 + this.#ports.random() / 2);
     const saved = this.#read(key);
     if (saved === undefined) return;
     if (!('error' in outcome)) return this.#end(key, saved, outcome);

@@ -1,5 +1,6 @@
 /** What patterns cost: publishes that match none, deliveries, and readers that resume over many channels. */
 import { once } from 'node:events';
+import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import type { ServerMessageOf } from '../../../../lib/wire/client.js';
 import { PATTERN_PACE_MS, type PageAnswer } from '../../../../lib/wire/pattern-pages.js';
@@ -128,14 +129,22 @@ export const patternDeliveries: ScaleCase = {
     const measure = async (begin: (reader: CountingReader) => void) => {
       const readers = await CountingReader.open(bed, DELIVERY.readers);
       for (const reader of readers) begin(reader);
-      const measurement = await bed.measure(async () => {
+      let published = 0;
+      const deliver = async (): Promise<number> => {
         for (let sent = 0; sent < size; sent += DELIVERY.batch) {
           await publishAll(bed, DELIVERY.batch, () => ({ channel: 'job:1', data: SHORT_TEXT }));
-          await new Promise((resolve) => setTimeout(resolve, DELIVERY.pauseMs));
+          await pause(DELIVERY.pauseMs);
         }
-        await until('all readers have all messages', DEADLINE_MS, () => readers.every(({ count }) => count === size));
+        published += size;
+        await until('all readers have all messages', DEADLINE_MS, () =>
+          readers.every(({ count }) => count === published),
+        );
         return size * readers.length;
-      });
+      };
+      // the readers must have begun, and the first round runs code that is not compiled yet
+      await pause(1_000);
+      await deliver();
+      const measurement = await bed.measure(deliver);
       for (const reader of readers) reader.close();
       return measurement;
     };
