@@ -55,6 +55,20 @@ testWithChromium(
         t.deepEqual(await offScreen(page, '#halo, #legend, #users, #missing, .kill, .room:first-child input'), []);
       }
       t.deepEqual(errors, []);
+      // with reduced motion nothing moves, although messages keep coming
+      await page.emulateMedia({ reducedMotion: 'reduce' });
+      const published = async () => Number((await page.textContent('#published'))!.replaceAll(',', ''));
+      const afterMessages = async (count: number) => {
+        const wanted = (await published()) + count;
+        await page.waitForFunction(
+          (n) => Number(document.getElementById('published')!.textContent!.replaceAll(',', '')) >= n,
+          wanted,
+        );
+        return page.evaluate(() => [document.getAnimations().length, document.querySelector('canvas')!.toDataURL()]);
+      };
+      const atRest = await afterMessages(20);
+      t.true(atRest[0] === 0 && atRest[1] === (await afterMessages(5))[1]);
+      await page.emulateMedia({ reducedMotion: 'no-preference' });
       // it needs two users, because one may be this page, whose reconnect is not among the events
       await page.locator('.card[data-node="1"] .people', { hasText: /^([2-9]|\d\d+) users$/ }).waitFor();
       // the page shows only the newest events, and on a busy machine they may be gone before the test looks

@@ -110,12 +110,7 @@ export class Crowd {
 
   /** Animates the dot of a user who has just sent a message. */
   showSpeaker(nick: string): void {
-    const dot = this.#dots.get(nick);
-    if (!dot) return;
-    dot.classList.remove('speaks');
-    // Reading a size makes the browser restart the animation.
-    void dot.offsetWidth;
-    dot.classList.add('speaks');
+    this.#dots.get(nick)?.classList.add('speaks');
   }
 
   #addCard(node: PulseNode): Card {
@@ -190,6 +185,8 @@ export class Crowd {
     const dot = tag('div', 'dot');
     dot.textContent = name === VIEWER ? name : initials(name);
     dot.classList.toggle('you', name === VIEWER);
+    for (const end of ['animationend', 'animationcancel'])
+      dot.addEventListener(end, () => dot.classList.remove('speaks'));
     this.#dotLayer.append(dot);
     this.#dots.set(name, dot);
     return dot;

@@ -2,10 +2,12 @@
  * The page of the demo. It is a client like any other: it connects to one of the nodes, reads the rooms and the demo's state
  * as channels, and asks any live node for the table.
  */
+
 import { Control } from './control.js';
 import { Crowd, VIEWER } from './crowd.js';
 import { Halo } from './halo.js';
 import { LoadSlider } from './load.js';
+import { isResting } from './motion.js';
 import { colourIndex } from './palette.js';
 import { type ChatData, PULSE_CHANNEL, type Pulse, type PulseNode, roomChannel } from './pulse.js';
 import { RoomView } from './rooms.js';
@@ -71,6 +73,7 @@ const pulses = client.subscribe(PULSE_CHANNEL, { after: 'now' });
 pulses.on('message', (message) => {
   pulse = message.data as Pulse;
   for (const room of pulse.rooms) if (!rooms.has(room)) openRoom(room);
+  if (document.hidden) return;
   load.show(pulse.load);
   showTotals(pulse.totals);
   showEvents(byId('events'), pulse.events);
@@ -89,7 +92,7 @@ function openRoom(room: string): void {
   subscription.on('message', (message) => {
     const data = chatOf(message.data, message.user);
     view.add(data);
-    if (performance.now() - openedAt < HISTORY_LOAD_MS) return;
+    if (performance.now() - openedAt < HISTORY_LOAD_MS || isResting()) return;
     halo.flash(rooms.get(room)!.slot);
     crowd.showSpeaker(data.nick);
   });
@@ -170,7 +173,7 @@ function isUp(node: PulseNode): boolean {
 
 async function watchCluster(): Promise<void> {
   for (;;) {
-    const answer = await ask<Cluster>('/v1/cluster');
+    const answer = document.hidden ? undefined : await ask<Cluster>('/v1/cluster');
     if (answer) {
       cluster = answer;
       showCluster();

@@ -2,7 +2,8 @@
 import { colourIndex, initials, personHue } from './palette.js';
 import type { ChatData } from './pulse.js';
 
-const LINES_KEPT = 80;
+/** Each new line lays out all others again. */
+const LINES_KEPT = 40;
 /** A room whose reader is at most this far from its end scrolls along with new messages. */
 const END_PX = 60;
 /** In the chat logs that the demo plays, lines such as "ada joins" have this in place of an author. */
