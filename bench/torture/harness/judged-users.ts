@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import { Callers } from '../../../test/sim/model/callers.js';
-import { describeHistory, NEVER, type Outage } from '../../../test/sim/model/history.js';
+import { describeHistory, NEVER, type Outage, type ReaderRecord } from '../../../test/sim/model/history.js';
+import { ManyReaders } from '../../../test/sim/model/many-readers.js';
 import { OutboxUsers } from '../../../test/sim/model/outbox-users.js';
 import { judge } from '../../../test/sim/model/rules.js';
 import { OperationMix, USERS } from '../../../test/sim/model/workload.js';
@@ -12,6 +13,7 @@ import { SeededRandom } from '../../../test/sim/world-random.js';
 import type { TortureOutcome } from '../scenario.js';
 import { until } from './cluster.js';
 import { HttpDoor, LibraryDoor } from './doors.js';
+import { HttpManyDoor } from './many-door.js';
 import type { TortureTestbed } from './testbed.js';
 
 const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
@@ -33,7 +35,7 @@ const RULES = [...LIMITS].map(([name, { messages, bytes }]) => [
 /** The nodes need these options. */
 export const JUDGED_OPTIONS = ['--channels', JSON.stringify(Object.fromEntries(RULES))];
 
-/** Each round has new channels, new clients and its own mix of operations. Its readers stay until the end of the run. */
+/** Each round has new channels, clients, a pattern, a group and its own mix of operations. Its readers stay until the end of the run. */
 const ROUND_MS = 30_000;
 const OPERATION_INTERVAL_MS = 200;
 const BACKUP_INTERVAL_MS = 20_000;
@@ -52,6 +54,7 @@ export class JudgedUsers {
   readonly #channels: string[] = [];
   /** By round and user. */
   readonly #clients = new Map<string, LibraryDoor>();
+  readonly #many: ManyReaders[] = [];
   readonly #timers: NodeJS.Timeout[];
   readonly #browser: OutboxUsers;
   #mix!: OperationMix;
@@ -93,10 +96,11 @@ export class JudgedUsers {
     const callers = this.#callers;
     const { history } = callers;
     for (const timer of this.#timers) clearInterval(timer);
-    this.#browser.calmDown();
+    for (const users of [this.#browser, ...this.#many]) users.calmDown();
     await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0);
     this.#browser.end();
     await pause(SETTLE_MS);
+    for (const many of this.#many) many.end();
     for (const url of cluster.urls) {
       await this.#readBackup(url);
       for (const channel of this.#channels) {
@@ -119,6 +123,8 @@ export class JudgedUsers {
     await Promise.all([...this.#clients.values()].map(({ client }) => client.close()));
     const stored = history.writes.filter(({ outcome }) => outcome === 'stored');
     const count = (...kinds: string[]): number => stored.filter(({ kind }) => kinds.includes(kind)).length;
+    const received = (by: ReaderRecord['by']): number =>
+      history.readings.flatMap((r) => (r.by === by ? r.events : [])).filter(({ type }) => type === 'message').length;
     return {
       failures: violations.map(({ rule, what }) => `${rule}: ${what}`),
       figures: [
@@ -126,6 +132,8 @@ export class JudgedUsers {
         { name: 'judged: keys set or removed', value: count('set', 'remove') },
         { name: 'judged: deletions and clearings', value: count('delete', 'clear') },
         { name: 'judged: writes that were refused or got no answer', value: history.writes.length - stored.length },
+        { name: 'judged: messages read by pattern', value: received('pattern') },
+        { name: 'judged: messages given to workers', value: received('group') },
         { name: 'judged: reads and backups', value: history.reads.length },
         { name: 'judged: broken rules', value: violations.length, goalMax: 0 },
       ],
@@ -151,6 +159,20 @@ export class JudgedUsers {
     return browser;
   }
 
+  #startMany(round: number, channels: readonly string[]): ManyReaders {
+    const { cluster } = this.#testbed;
+    const ports = {
+      now: () => performance.now(),
+      after: (ms: number, run: () => void) => void setTimeout(run, ms),
+      door: (number: number) => new HttpManyDoor(cluster.urls[number % cluster.urls.length]!, `round-${round}`),
+    };
+    const random = new SeededRandom(this.#random.below(2 ** 30), 11);
+    const many = new ManyReaders(ports, this.#callers.history, random, `*:${round}:*`, channels);
+    many.addReader(random.pick(['now', 'start'] as const));
+    many.addGroup();
+    return many;
+  }
+
   #beginRound(): void {
     const random = this.#random;
     const round = ++this.#rounds;
@@ -160,6 +182,7 @@ export class JudgedUsers {
     this.#channels.push(...channels);
     for (const user of USERS)
       this.#clients.set(`${round} ${user}`, new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
+    this.#many.push(this.#startMany(round, channels));
     this.#mix = new OperationMix(random, channels, LARGE_BYTES, round * 10_000);
     for (const operation of this.#mix.opening()) this.#callers.perform(operation);
   }
