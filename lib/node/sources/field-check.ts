@@ -6,7 +6,7 @@ import type { SourceEntry } from '../../config/source.js';
 import { suggestion } from '../../wire/nearest.js';
 import { fieldsIn, hasField } from './message.js';
 
-export type Content = Pick<SourceEntry, 'json' | 'fields'>;
+export type EntryContent = Pick<SourceEntry, 'json' | 'fields'>;
 
 /** This many of the newest entries are searched for a field that the next entries lack. */
 export const SAMPLE_ENTRIES = 100;
@@ -20,8 +20,8 @@ export class FieldCheck {
 
   /** `known`: names to suggest, besides the fields of the entries. @throws Error if no recent entry has a field that is needed */
   async check(
-    entries: readonly Content[],
-    readNewest: () => Promise<readonly Content[]>,
+    entries: readonly EntryContent[],
+    readNewest: () => Promise<readonly EntryContent[]>,
     known: readonly string[] = [],
   ): Promise<void> {
     const lacking = (): string | undefined =>
@@ -36,12 +36,12 @@ export class FieldCheck {
     throw new Error(`the channel needs {${field}}, which no recent entry has${suggestion(field, names)}`);
   }
 
-  #search(entries: readonly Content[]): void {
+  #search(entries: readonly EntryContent[]): void {
     this.#unseen = this.#unseen.filter((field) => !entries.some((entry) => hasField(entry, field)));
   }
 }
 
-function dataOf({ json }: Content): object {
+function dataOf({ json }: EntryContent): object {
   const data: unknown = JSON.parse(typeof json === 'string' ? json : new TextDecoder().decode(json));
   return typeof data === 'object' && !Array.isArray(data) ? { ...data } : {};
 }

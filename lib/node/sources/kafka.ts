@@ -2,7 +2,7 @@
 import type { KafkaRecord } from '@platformatic/kafka';
 import type { SourceEntry } from '../../config/source.js';
 import type { QueueSettings } from './connection.js';
-import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
+import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
 import { type Fetched, kafkaConnector, type TopicConnection, type TopicPartition } from './kafka-connection.js';
 import { endOf, fingerprintOfRecord, PartitionLog, type PartitionPosition, recordsOf } from './kafka-history.js';
 import { MARKS_BYTES_MAX, Marks } from './marks.js';
@@ -145,7 +145,7 @@ class TopicReader {
     });
   }
 
-  async #readNewest(partitions: readonly TopicPartition[]): Promise<Content[]> {
+  async #readNewest(partitions: readonly TopicPartition[]): Promise<EntryContent[]> {
     const records: KafkaRecord[] = [];
     for (const [, log] of await this.#logsOf(partitions))
       records.push(...(await log.newestBatches(Math.ceil(SAMPLE_ENTRIES / partitions.length))).flatMap(recordsOf));

@@ -1,6 +1,6 @@
 /** The queries with which postgres.ts reads an outbox. */
 import { PUBLIC_LIMITS } from '../../wire/public-limits.js';
-import { type Content, SAMPLE_ENTRIES } from './field-check.js';
+import { type EntryContent, SAMPLE_ENTRIES } from './field-check.js';
 import type { ReadIds } from './id-gaps.js';
 import { fingerprintOf } from './marks.js';
 import { Unreadable } from './message.js';
@@ -15,7 +15,7 @@ export interface RowFingerprints {
   readonly xmin: string;
 }
 
-export interface OutboxRow extends RowFingerprints, Required<Content> {
+export interface OutboxRow extends RowFingerprints, Required<EntryContent> {
   readonly id: string;
 }
 
@@ -188,7 +188,7 @@ export class OutboxTable {
   }
 
   /** Reads the data as bytes, so that one row with an invalid encoding cannot fail the others. */
-  async readNewest(): Promise<Content[]> {
+  async readNewest(): Promise<EntryContent[]> {
     const bytes = `encode(convert_to(${JSON_TEXT}, getdatabaseencoding()), 'base64')`;
     const rows = await this.#query(`select ${bytes} from ${this.name} order by id desc limit ${SAMPLE_ENTRIES}`);
     return rows.map(([text]) => ({ json: Buffer.from(text!, 'base64').toString() }));

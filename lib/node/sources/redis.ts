@@ -4,7 +4,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import type { QueueSettings } from './connection.js';
-import { type Content, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
+import { type EntryContent, FieldCheck, SAMPLE_ENTRIES } from './field-check.js';
 import { type Fork, fingerprintOf, type Mark, type MarkFinding, Marks, reportOfFork } from './marks.js';
 import { PageSize } from './page-size.js';
 import type { QueueBatch, Source } from './read-ahead.js';
@@ -143,7 +143,7 @@ class StreamReader {
     return this.#pageSize.read(read, ({ isFull }) => isFull);
   }
 
-  async #readNewest(): Promise<Content[]> {
+  async #readNewest(): Promise<EntryContent[]> {
     const range = ['XREVRANGE', this.#stream, '+', '-', 'COUNT', String(SAMPLE_ENTRIES)];
     return (await this.#connection.sendForBytes<StreamEntry[]>(range)).map(([, bytes]) => contentOf(bytes));
   }
@@ -255,7 +255,7 @@ function batchOf(
 }
 
 /** `list` alternates between names and values. */
-function contentOf(list: readonly Buffer[]): Required<Content> {
+function contentOf(list: readonly Buffer[]): Required<EntryContent> {
   const pairs: [string, string][] = [];
   for (let at = 0; at < list.length; at += 2) pairs.push([list[at]!.toString(), list[at + 1]!.toString()]);
   const fields = Object.fromEntries(pairs);
