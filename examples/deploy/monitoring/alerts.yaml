@@ -36,6 +36,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; at 1, new keys are refused. Investigate when above 0.75: remove keys, give them a keyAge, or raise --history-memory"}
+      - alert: HalodGroupBehind
+        expr: "max by (group) (halod_group_lag) > 10000"
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "halod_group_lag: Messages of the group that are not acknowledged. Investigate when it stays high: add workers, before the history drops messages that the group has not got"}
+      - alert: HalodGroupWithoutWorkers
+        expr: "halod_group_leased == 0 and halod_group_lag > 0"
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "halod_group_leased: Messages of the group that workers have now. Investigate when it stays 0 although the group has lag: no worker runs"}
+      - alert: HalodGroupSetAside
+        expr: "increase(halod_group_set_aside_total[10m]) > 0"
+        for: 0m
+        labels: {severity: warning}
+        annotations: {summary: "halod_group_set_aside_total: Messages of the group that kept failing, and were set aside. Investigate when it grows: read them in the channel #failed:NAME"}
       - alert: HalodDiskSlow
         expr: "halod_disk_sync_seconds > 1"
         for: 2m
