@@ -22,6 +22,7 @@ const DEADLINE_MS = 120_000;
 /** A client that only counts its messages. It does not parse pages, which would take much longer than sending them. */
 class CountingReader {
   count = 0;
+  pages = 0;
   retries = 0;
   readonly #socket: WebSocket;
   /** By `ref`. */
@@ -79,6 +80,7 @@ class CountingReader {
     const head = frame.toString('latin1', 0, 200);
     if (head.startsWith('{"type":"error"')) return this.#onError(JSON.parse(String(frame)));
     const ref = Number(/^\{"type":"history","ref":(\d+)/.exec(head)?.[1] ?? -1);
+    if (ref >= 0) this.pages++;
     if (ref < 0 || --this.#patterns[ref]!.pagesLeft === 0) return;
     this.#ask(ref, /"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
   }
@@ -108,6 +110,10 @@ export const unmatchedPublishes: ScaleCase = {
     for (const some of [readers.slice(0, 1), readers.slice(1)]) {
       for (const reader of some)
         for (let i = 0; i < PATTERNS_PER_SOCKET; i++) reader.read(`shop:${readers.indexOf(reader)}:${i}:*`, after);
+      // opening the patterns must not count as the quiet load, which is subtracted
+      await until('all patterns are in force', DEADLINE_MS, () =>
+        some.every(({ pages }) => pages >= 2 * PATTERNS_PER_SOCKET),
+      );
       // the readers ask again every four seconds, which is no cost of the publishes
       measurement = await bed.measure(publish, 8_000);
       const name = `cost with ${figures.length === 0 ? PATTERNS_PER_SOCKET : size} patterns ÷ without`;
