@@ -106,12 +106,12 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   {
     name: 'an owner reports on a stamp before its entries are committed',
     edit: { file: 'core/patterns/sources', find: 'uncommittedFrom <= pull.closed', replace: 'false' },
-    seeds: [],
+    seeds: [20],
   },
   {
     name: 'a new owner of a group forgets its leases',
     edit: { file: 'core/groups/ledger', find: 'byIndex[open[i + 3]] ?? null', replace: 'null' },
-    seeds: [],
+    seeds: [45],
   },
   {
     name: 'an outbox sends the messages of every user',
