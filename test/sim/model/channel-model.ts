@@ -15,6 +15,8 @@ const FOLLOW_MS = 8_000;
 const RETURN_MS = 45_000;
 /** docs/state.md: the keys of such users come back for up to an hour. */
 const HIDDEN_MS = 3_600_000;
+/** docs/guarantees.md: an empty channel is forgotten after a day, and its clearing with it. */
+export const CHANNEL_KEPT_MS = 86_400_000;
 /** docs/guarantees.md: a removal outranks the values that only absent nodes have for a week. */
 const TOMBSTONE_MS = 7 * 86_400_000;
 /** What an entry takes besides its data, at most. */
@@ -105,12 +107,13 @@ export class ChannelModel {
 
   /** The value may be known only to nodes that come back after the others have forgotten that its key was removed. */
   #mayBeForgotten(removal: Write, set: Write): boolean {
-    if (set.kind !== 'set' || removal.kind === 'set' || removal.kind === 'clear') return false;
+    if (set.kind !== 'set' || removal.kind === 'set') return false;
     const { calledAt, returnedAt } = removal;
     // the first attempt of a set may be on a node that has failed with it
     const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
     const mayBeUnseen = mayHaveGhost || this.#timeline.isDivided(calledAt, returnedAt);
-    return mayBeUnseen && this.#timeline.hasOutageOf(TOMBSTONE_MS, calledAt, returnedAt);
+    const rememberedMs = removal.kind === 'clear' ? CHANNEL_KEPT_MS : TOMBSTONE_MS;
+    return mayBeUnseen && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);
   }
 
   /** Retention cannot have removed the write by this time. */

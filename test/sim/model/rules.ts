@@ -1,5 +1,5 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { ChannelModel, edits, hasSameId, messageIdOf } from './channel-model.js';
+import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, messageIdOf } from './channel-model.js';
 import {
   describeRead,
   describeWrite,
@@ -52,8 +52,6 @@ const ANSWER_MS = 8_000;
 const BACKUP_MS = 2_000;
 const DISK_MS = 12 * 60_000;
 const MEMORY_MS = 16 * 60_000;
-/** docs/guarantees.md: a reader that has had nothing of a channel gets no gap once the nodes have forgotten that channel. */
-const CHANNEL_KEPT_MS = 86_400_000;
 /** A node may exceed its memory by this much for a moment, and needs this much when it is empty. */
 const MEMORY_SLACK_BYTES = 64 * 1024;
 
