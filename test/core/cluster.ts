@@ -222,7 +222,7 @@ export class TestCluster {
     data: unknown,
     id?: string,
     kind?: MessageKind,
-    fields: Partial<NewMessage> = {},
+    fields: Partial<NewMessage & { firstTriedAt: number }> = {},
   ): { result: AppendResult | undefined } {
     const out: { result: AppendResult | undefined } = { result: undefined };
     const request = {
@@ -233,8 +233,8 @@ export class TestCluster {
       seq: 0,
       data: JSON.stringify(data),
       kind,
-      ...fields,
       firstTriedAt: this.now,
+      ...fields,
       done: (result: AppendResult) => {
         out.result = result;
       },

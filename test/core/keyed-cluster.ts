@@ -37,7 +37,7 @@ export class KeyedCluster extends TestCluster {
   }
 
   /** Publishes to `room` unless `fields` name another channel, and waits for the answer. */
-  send(data: unknown, fields: Partial<NewMessage> = {}, node = this.live[0]!): AppendResult {
+  send(data: unknown, fields: Parameters<TestCluster['publish']>[5] = {}, node = this.live[0]!): AppendResult {
     const sent = this.publish(node, 'room', data, undefined, undefined, fields);
     this.runUntil(() => sent.result !== undefined, 12_000);
     return sent.result!;

@@ -93,3 +93,16 @@ for (const side of ['here', 'there'] as const) {
     t.deepEqual([sink.entries[0]?.data, sink.entries.at(-1)?.data], ['value', null]);
   });
 }
+
+test('a retry that may be stored on an absent owner is not told that the channel has ended', (t) => {
+  const cluster = new KeyedCluster(3);
+  const owner = cluster.ownerOf('room');
+  const other = cluster.live.find((node) => node !== owner)!;
+  const beforeCut = { firstTriedAt: cluster.now };
+  cluster.isolate(owner);
+  cluster.run(5_000);
+  const beforeEnd = { firstTriedAt: cluster.now };
+  t.is(codeOf(cluster.send('last', { kind: 'end' }, other)), 'ok');
+  t.is(codeOf(cluster.send('retried', beforeCut, other)), 'unknown');
+  t.is(codeOf(cluster.send('overtaken', beforeEnd, other)), 'ended');
+});

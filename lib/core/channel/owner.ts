@@ -34,6 +34,10 @@ import { WaitingPublish } from './waiting-publish.js';
 
 const TOO_FEW_NODES = refusal('copies');
 const CHANNEL_ENDED = refusal('ended');
+const MAY_PRECEDE_END = refusal(
+  'unknown',
+  'the channel has ended, but its previous owner may have stored this message',
+);
 const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
@@ -62,6 +66,8 @@ export class Owner {
   /** Publishes that wait until this node serves their slot. */
   readonly #queues = new Map<Slot, EntryRequest[]>();
   #isPaused = false;
+  /** When this node last began to serve a slot, or lost one. */
+  #slotsChangedAt = Number.NEGATIVE_INFINITY;
   /** The bound keys that were set since the last `takeBound`. */
   #bound: Entry[] = [];
 
@@ -94,6 +100,7 @@ export class Owner {
 
   /** Handles the waiting publishes. Call it when this node begins to serve the slot, or loses it. */
   retryQueued(slot: Slot, now: number): void {
+    this.#slotsChangedAt = now;
     const queue = this.#queues.get(slot) ?? [];
     this.#queues.delete(slot);
     for (const request of queue) this.append(request, now);
@@ -141,7 +148,7 @@ export class Owner {
     // only deletions, and the values that this node itself removes or repeats, may follow the end
     const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
     // checked before the numbers, because the first such refusal leaves a hole in them
-    if (channel?.hasEnded && !mayFollowEnd) return request.done(CHANNEL_ENDED);
+    if (channel?.hasEnded && !mayFollowEnd) return request.done(this.#refusalOfEnded(request, channel));
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
@@ -154,6 +161,12 @@ export class Owner {
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
       now,
     );
+  }
+
+  /** An earlier attempt may be stored on a previous owner that is away, and then it turns up when that node returns. */
+  #refusalOfEnded({ firstTriedAt }: EntryRequest, channel: Channel): AppendResult {
+    const wasTriedBeforeEnd = this.#store.stampAt(firstTriedAt) <= channel.endStamp;
+    return wasTriedBeforeEnd && firstTriedAt < this.#slotsChangedAt ? MAY_PRECEDE_END : CHANNEL_ENDED;
   }
 
   /** Decides on a message whose number or id the channel has, or had. */
