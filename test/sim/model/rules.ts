@@ -217,7 +217,10 @@ class Judge {
     const { calledAt, returnedAt } = read;
     for (const set of shown) {
       const replacement = channel.replacementOf(set, calledAt);
-      if (set.outcome === 'exists') report('refused-is-not-stored', 'has', set);
+      // a clearing frees the id, so an app's retry is a new claim, although its unanswered first attempt had the key
+      const mayHaveWon =
+        channel.mayBeStored(set) && channel.mayBeCleared(set, set.returnedAt) && calledAt < set.returnedAt;
+      if (set.outcome === 'exists' && !mayHaveWon) report('refused-is-not-stored', 'has', set);
       else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
       else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
@@ -289,7 +292,8 @@ class Judge {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
       const hadNothing = ![...received.keys()].some((other) => other.calledAt <= write.calledAt);
-      if (hadNothing && this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
+      const isUntraceable = hadNothing || this.#isDivided(write);
+      if (isUntraceable && this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       if ([...screen.keys()].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
       // the library drops an edit that arrives after a newer one
