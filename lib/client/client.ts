@@ -200,6 +200,8 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
    * @throws HalodError if the channel or `after` is not valid
    */
   subscribe<D = unknown>(channel: string, options?: SubscribeOptions): Subscription<D>;
+  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
+  subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
     if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel.match, options);
     checkChannel(channel);

@@ -208,6 +208,8 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
    * @throws HalodError `bad-channel`, `bad-position`
    */
   subscribe<D = unknown>(channel: string, options?: StartOptions): AppSubscription<D>;
+  /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
+  subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
     if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel.match, options);
     warnOfMisspellings(Object.keys(options), ['after', 'last']);

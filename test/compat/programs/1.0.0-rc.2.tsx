@@ -79,3 +79,6 @@ function Board() {
   return <button onClick={() => set('topic', 'Lunch').then(() => remove('topic'))} />;
 }
 export const page = <HalodProvider url="/halod" clientChannels={500}><Board /></HalodProvider>;
+
+declare const either: Awaited<ReturnType<typeof createNode>> | ReturnType<typeof connect>;
+for await (const message of either.subscribe('room', { last: 1 })) show(message.id);
