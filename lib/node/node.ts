@@ -98,7 +98,7 @@ export class Node extends AppCalls {
   #hasStartedOver = false;
   #wasReplaced = false;
   #draining: Promise<void> | null = null;
-  /** When the node began to stop in order, so that it still sends what it owes the app. */
+  /** When a graceful stop began, during which the node still sends the events that it owes the app. */
   #closingSince: number | null = null;
   #mayEndDrain: Promise<void> | null = null;
   readonly #onFreed: (() => void)[] = [];
@@ -223,7 +223,7 @@ export class Node extends AppCalls {
       throw error;
     }
     if (this.#stopping === null) return this.#startCore();
-    // the node was closed meanwhile, before it had these
+    // `close` ran during the start, before these were open
     this.#accessControl.stop();
     await this.#disk.close();
   }
@@ -460,7 +460,7 @@ export class Node extends AppCalls {
     // a node that is closed during its start has no links yet
     (this.#links as PeerLinks | undefined)?.stop();
     (this.#linkWarnings as LinkWarnings | undefined)?.stop();
-    // a drain has closed the ports already, and keeps the connections until it can report that the directory is free too
+    // a drain has closed the ports already, and keeps the connections until it can tell `halod drain` that --data is unlocked
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
     await this.#disk?.close();
@@ -517,7 +517,7 @@ export class Node extends AppCalls {
       .raiseGeneration(generation)
       .then((identity) => {
         this.#identity = identity;
-        return this.#startCore();
+        if (this.#stopping === null) return this.#startCore();
       })
       .catch((error: Error) => {
         if (this.#failure === null) this.#warnings.warn(error.message);
