@@ -26,7 +26,8 @@ export class Networks {
   /** @throws Error if an item is not a network */
   constructor(networks: readonly string[]) {
     this.#isEmpty = networks.length === 0;
-    for (const network of networks.flatMap((name) => NAMED[name] ?? name)) this.#add(network);
+    for (const network of networks.flatMap((name) => (Object.hasOwn(NAMED, name) ? NAMED[name]! : name)))
+      this.#add(network);
   }
 
   /** False if `address` is not an IP address. */
