@@ -136,7 +136,9 @@ test('sizes and times are read with their units', async (t) => {
 
 test('the core gets the history options, whose defaults are the same as its own', async (t) => {
   const identity = { id: 'a', publicKey: new Uint8Array(), generation: 1 } as unknown as Identity;
-  t.deepEqual(coreOptions(DEFAULTS, identity, '').channels, CHANNELS_DEFAULTS);
+  const { rules, keyLimits, ...rest } = coreOptions(DEFAULTS, identity, '').channels;
+  // the first rule is for the channels in which sources and groups keep their positions
+  t.deepEqual({ ...rest, rules: rules?.slice(1), keyLimits: keyLimits?.slice(1) }, CHANNELS_DEFAULTS);
   const { options } = await resolve({ history: 7, 'history-bytes': '2KiB', 'history-memory': '64MiB' });
   t.like(coreOptions(options, identity, '').channels, {
     history: { messages: 7, bytes: 2_048 },

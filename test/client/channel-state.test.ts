@@ -143,13 +143,14 @@ test('a deletion from the backlog leaves a newer value with the same id alone', 
   t.deepEqual([...room.state.keys()], ['next', 'later']);
 });
 
-test('after a gap, a value is taken even if its id is known, because the nodes may have forgotten the id', (t) => {
+test('a value with a known id only changes the state, but after a gap it is a message, because the nodes may have forgotten the id', (t) => {
   const reader = new ChannelReader('room', 'now');
   const again = (n: number) => ({ ...message('room', 'used', `${L2}.${n}`), key: 'a' });
   reader.accept(message('room', 'used', `${L1}.1`));
-  t.is(reader.check(again(1)), 'duplicate');
+  const [before, after] = [again(1), again(2)];
+  t.deepEqual([reader.check(before), before.repeats], ['new', 'used']);
   reader.onGap(`1~${L1}.5`, 'size');
-  t.is(reader.check(again(2)), 'new');
+  t.deepEqual([reader.check(after), after.repeats], ['new', undefined]);
 });
 
 test('a state from a node that lacks what the reader has is loaded again', async (t) => {

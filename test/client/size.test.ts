@@ -105,6 +105,8 @@ test('no public name is shortened', async (t) => {
   const names = new Set(
     lines
       .filter((line) => /^(?:export halod\/(?:client|react)|frame|stream) /.test(line))
+      // workers run only on servers, whose entry is not minified
+      .filter((line) => !/consume/i.test(line))
       .flatMap((line) => line.replace(': exists at run time', '').match(/\w+/g) ?? []),
   );
   const internal = internalNames();
