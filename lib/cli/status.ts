@@ -104,7 +104,7 @@ function formatWanted({ nodes, why, moves }: WantedNodes): string {
   const change =
     moves === 0
       ? ''
-      : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (details: halod plan)`;
+      : `; the change moves about ${Math.round(100 * moves)} % of the slots and clients (details: halod plan --add or --remove)`;
   return `${countOf(nodes, 'node')} wanted: ${escaped(why)}${change}`;
 }
 
