@@ -44,7 +44,7 @@ export async function runChannels(channel: string | undefined, flags: ListFlags)
 async function showChannel(channel: string, flags: ListFlags): Promise<number> {
   checkArgument('channel', channel);
   const info = await get<ChannelInfo>(flags, 'channels/', { channel });
-  // these two need the owner, and the rest is worth showing without it
+  // these two wait for the owner; while it does not answer the counts are 0, and the rest is shown without them
   const [{ messages }, { state }] = await Promise.all([
     info.messages > 0
       ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN })

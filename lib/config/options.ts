@@ -112,9 +112,9 @@ export interface NodeOptions {
   readonly tokenSecret: readonly string[];
   /** URL or path of a JSON Web Key Set. */
   readonly tokenJwks: string;
-  /** A token must name one of these audiences in `aud`; an empty list accepts any. */
+  /** A token must name one of these audiences in `aud`; an empty list accepts any, but is refused with `tokenJwks`. */
   readonly tokenAudience: readonly string[];
-  /** A token must name this issuer in `iss`; '' accepts any. */
+  /** A token must name this issuer in `iss`; '' accepts any, but is refused with `tokenJwks`. */
   readonly tokenIssuer: string;
   /** URL of an app that says who clients are and what they may do; '' for none. */
   readonly authUrl: string;

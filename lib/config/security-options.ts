@@ -64,7 +64,7 @@ export const SECURITY_OPTIONS = [
     kind: flag,
     default: false,
     group: 'security',
-    help: 'refuse tokens without the claim channels; otherwise those signed with --token-secret allow all shared channels',
+    help: 'refuse tokens that have no "channels" claim; otherwise those signed with --token-secret allow all shared channels',
   }),
   option('authUrl', {
     name: 'auth-url',

@@ -134,6 +134,7 @@ export class Core {
     this.slices.setTime(now);
     this.#parts.clock.tick(now);
     const restored = this.channels.restore(records, now);
+    // history from disk shows that the cluster did not begin with this process
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     return restored;
   }
@@ -350,7 +351,7 @@ export class Core {
     this.#parts.presence.observe(...args);
   }
 
-  /** The same for a receiver that may fail. `onWaiting`: the feed may have a new batch, to be taken once the core has returned. */
+  /** The same, but events stay queued until their receiver confirms them. `onWaiting`: there may be a new batch, to be taken once the core has returned. */
   openEventFeed(onWaiting: () => void, now: number): EventQueue {
     this.slices.setTime(now);
     return this.#parts.presence.openFeed(onWaiting, now);

@@ -178,7 +178,7 @@ export const LIMITS = {
   deliveredIdsMax: 200_000,
   /** Logs that readers' positions name, but this node lacks, so that it searches for them on other nodes. */
   logSearchesMax: 10_000,
-  /** Waiting requests for the entries of slots that this node still serves. Further ones are answered immediately. */
+  /** Requests of new owners for a slot's entries that wait because this node still serves the slot. Further ones are answered immediately. */
   slotQuestionsMax: 64,
   /**
    * Channels in memory. Usually `--history-memory` is the lower limit, because a channel takes at least 420 bytes: 256 MiB

@@ -19,7 +19,9 @@
  *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
  *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/channel/census.ts).
  *   ids       head  slot  stamp  hash*
- *             Ids of messages that retention has just removed, when the slot had this last stamp.
+ *             Ids of messages that retention has just removed. `stamp` was the slot's highest at that time.
+ *
+ * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
 import { ByteReader, ByteWriter, malformed } from './bytes.js';
 import { PART } from './entry-head.js';
@@ -81,7 +83,7 @@ export interface SeenLog {
   readonly id: LogId;
   /** The sender has received all entries up to this number. */
   readonly end: number;
-  /** The sender may have forgotten what the entries up to this number deleted. */
+  /** Deletions among the entries up to this number may have left no trace on the sender. */
   readonly purgedUpTo: number;
   /** If the sender has forgotten the log itself: a stamp that none of its entries exceeds. Otherwise 0. */
   readonly forgottenStamp: number;

@@ -59,6 +59,7 @@ export class ChannelStore {
   readonly keys: KeyStore;
   readonly userBytes: UserBytes;
   readonly evictedNames: EvictedNames;
+  /** For each slot, the stamp up to which readers of patterns were told that no entry will follow. */
   readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
@@ -315,13 +316,13 @@ export class ChannelStore {
     if (typeof known === 'number') this.#disputeOther(channel, known, isDisputed, now);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
-    // a value that a node has published again is older than its entry, so even a deletion that is removed may apply to it
+    // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
     if (entry.isDeletion || channel.hasDeletions || entry.valueStamp < stamp)
       this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
   }
 
-  /** Whether readers may have got either entry of a message that is stored twice. None gets a duplicate that its own owner recognised. */
+  /** Whether readers may have got either entry of a message that is stored twice. If both are in one log, its owner has delivered only one. */
   #isDisputed(log: SlotLog, other: OtherEntry | null): boolean {
     if (other === null || log.isOwn) return false;
     return other === 'removed' || !this.entries.at(other).isOfLog(log.id);
@@ -414,7 +415,7 @@ export class ChannelStore {
       hadUndelivered ||= !this.mayRemoveFirst(channel);
       const first = this.entries.at(channel.at(0)!);
       const hasIdExpired = first.stamp < this.stampAt(now - this.options.idTtlMs);
-      // one of the missed entries may have beaten a claim; if the claim has won, the peer sends its id
+      // one of the missed entries may have beaten an `ifAbsent`; if that has won, the peer sends its id
       this.removeFirst(channel, 'size', now, hasIdExpired || first.tagged?.ifAbsent);
       this.deletions.onDiscarded();
     }
@@ -499,7 +500,7 @@ export class ChannelStore {
     this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
   }
 
-  /** Frees the memory of removed entries, which moves others to new addresses. Yields after each. */
+  /** Frees the memory of removed entries, which moves others to new addresses. Yields after each moved entry. */
   cleanSegment(): Iterable<void> {
     return this.entries.clean((from, to) => {
       const channel = this.channelAt(to);

@@ -51,7 +51,7 @@ export class PresenceObserver {
   /** Slots of which another node may have emitted events since the last repair. The app gets a snapshot of each. */
   readonly #toRepair = new Set<Slot>();
   readonly #lost: LostSlots;
-  /** Nodes that were live or joining since the table last changed. Any other new owner was cut off from this node. */
+  /** Nodes that were live or joining since the table last changed. A new owner that is not among them must have been cut off from this node. */
   #expectedOwners = new Set<NodeId>();
   /** The next table whose owners are being prepared; undefined if no node is joining or leaving. */
   #preparedIteration: string | undefined;
@@ -266,13 +266,13 @@ export class PresenceObserver {
     }
   }
 
-  /** A followed channel expires with its lease, and an own one when it has no readers and no unconfirmed events. */
+  /** A followed channel expires unless its `follow` is renewed, and an own one when it has no readers and no unconfirmed events. */
   #hasExpired(observed: ObservedChannel): boolean {
     const { feeds, slices, backlog } = this.#parts;
     const isNeeded =
       !observed.isEmpty || feeds.hasReaders(observed.channel) || this.#unconfirmedIn(observed).length > 0;
     observed.unneededSince = isNeeded ? Number.POSITIVE_INFINITY : Math.min(observed.unneededSince, slices.now);
-    // the backlog's clock counts, because the next `follow`, or the report of a short visit, may wait there
+    // not `now`: the next `follow`, or the report of a short visit, may still wait in the queue of presence work
     return backlog.handledUpTo >= (this.#served.has(observed.slot) ? observed.unneededSince : observed.followedUntil);
   }
 

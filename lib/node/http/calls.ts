@@ -40,7 +40,10 @@ export const QUERY = {
   moves: { ...FLAG, description: 'the client follows `move` events to other nodes' },
   presence: { ...TEXT, description: 'also return who reads the channels; see the protocol' },
   user: { ...TEXT, description: 'the user, if the node does not require a token' },
-  author: { ...TEXT, description: 'refuse the request unless it is of this user; empty for an anonymous client' },
+  author: {
+    ...TEXT,
+    description: 'refuse the request unless its caller is logged in as this user; empty for an anonymous client',
+  },
   token: { ...TEXT, description: 'a JWT, if the Authorization header cannot be set' },
   match: { ...TEXT, description: 'a pattern in which * matches any characters' },
   sort: { ...TEXT, description: 'name, or the figure whose highest values come first' },
@@ -299,7 +302,7 @@ const CALLS_BY_PATH = {
       nodes: list(NODE),
       // for each slot an index into `nodes`, or -1 without an owner
       owners: list({ type: 'integer' }),
-      // `load`: without the minimum of `copies` nodes; `moves`: the share of clients that would move
+      // `load`: the nodes that the load alone needs, even if fewer than `copies`; `moves`: the share of clients that would move
       wanted: object({
         nodes: COUNT,
         why: TEXT,

@@ -226,8 +226,9 @@ export class Router {
     if (operator && this.#scope === 'public') {
       throw new HalodError('not-found', `${path} is only served at the admin port of this node (--admin-port)`);
     }
-    // monitoring tools may add parameters of their own to other paths, such as /metrics
+    // a DELETE refuses every unknown parameter, because ignoring one could delete too much
     const check = method === 'DELETE' ? checkNames : this.#context.mistakes.checkNames;
+    // monitoring tools may add parameters of their own to other paths, such as /metrics
     if (path.startsWith('/v1/')) check('query parameter', [...target.query.keys()], [...query, ...COMMON_QUERY]);
     return route.handle({ request, response, target, rest, quotas: [] });
   }
