@@ -2,7 +2,6 @@
  * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
  * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
  */
-import { bufferOver } from './bytes.js';
 import type { GapReason } from './client.js';
 import type { Entry } from './entry.js';
 import { viewOf } from './entry-head.js';
@@ -40,11 +39,12 @@ const indexes = listOf(uint, LIMITS.patternPageMax);
 
 const item: Field<PatternItem> = {
   read(value) {
-    const [stamp, rank, name, content] = list(value, 4);
-    const where = { stamp: uint(stamp), rank: uint(rank), channel: channel(name) };
-    if (typeof content === 'number') return { ...where, gap: GAP_REASONS[content] ?? fail('no such reason') };
+    const fields = list(value, 4);
+    const [stamp, rank, name, content] = [uint(fields[0]), uint(fields[1]), channel(fields[2]), fields[3]];
+    if (typeof content === 'number')
+      return { stamp, rank, channel: name, gap: GAP_REASONS[content] ?? fail('no such reason') };
     // a copy, because an item may be kept for much longer than its frame
-    return { ...where, entry: readDelivered(Buffer.from(bufferOver(bytes(content))), where.channel, '') };
+    return { stamp, rank, channel: name, entry: readDelivered(Buffer.from(bytes(content)), name, '') };
   },
   write: ({ stamp, rank, channel, entry, gap }) => [
     stamp,

@@ -107,9 +107,11 @@ export class PatternBacklog {
     if (channel.removedStamp > readUpTo)
       return [{ stamp, rank: rank + RANKS.notStored, channel: channel.name, gap: channel.removalReason }];
     const store = this.#store;
-    const addresses = [...store.entries.between(channel, stamp, stamp)];
-    return addresses.flatMap((address) =>
-      store.entries.at(address).isDuplicate ? [] : (storedItem(store, channel, address, { stamp, rank }) ?? []),
-    );
+    const items: PatternItem[] = [];
+    for (const address of store.entries.between(channel, stamp, stamp)) {
+      const item = store.entries.at(address).isDuplicate ? null : storedItem(store, channel, address, { stamp, rank });
+      if (item !== null) items.push(item);
+    }
+    return items;
   }
 }

@@ -7,7 +7,7 @@ import { Consumer, type GroupLink, waitAtMost } from '../../wire/consumer.js';
 import type { Entry } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
-import type { ConsumeOptions, GroupBatch, GroupChannels, GroupInfo, WorkHandler } from '../../wire/groups.js';
+import type { ConsumeOptions, GroupBatch, GroupChannels, GroupGap, GroupInfo, WorkHandler } from '../../wire/groups.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
 
@@ -55,8 +55,11 @@ export class GroupDesk {
       this.#waiting.delete(withdraw);
       signal.removeEventListener('abort', withdraw);
     });
-    const messages = batch.items.flatMap(({ entry }) => entry ?? []);
-    const gaps = batch.items.flatMap(({ channel, gap }) => (gap ? { channel: channel || null, reason: gap } : []));
+    const messages: Entry[] = [];
+    const gaps: GroupGap[] = [];
+    for (const { channel, entry, gap } of batch.items)
+      if (entry === undefined) gaps.push({ channel: channel || null, reason: gap });
+      else messages.push(entry);
     return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
   }
 
