@@ -9,7 +9,6 @@ import type { KindFields, MessageKind } from './message-kind.js';
 import type { TaggedFields } from './tagged-fields.js';
 
 export const SUBPROTOCOLS = ['halod.v1.json', 'halod.v1.msgpack'] as const;
-export type Subprotocol = (typeof SUBPROTOCOLS)[number];
 
 /** The data of a message inside nodes: JSON text, passed on as it came, or bytes. */
 export type Data = string | Uint8Array;
