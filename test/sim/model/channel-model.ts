@@ -28,6 +28,8 @@ const CHANNEL_BYTES = 450;
 /** A write that was answered within this time cannot have been tried at a second owner. */
 const FIRST_TRY_MS = 5;
 const ID_KEPT_MS = 110_000;
+/** A failed node stays a member for this long. */
+const MEMBER_KEPT_MS = 15 * 60_000;
 
 export class ChannelModel {
   readonly all: readonly Write[];
@@ -214,8 +216,13 @@ export class ChannelModel {
   }
 
   #mayBeRepeat(write: Write): boolean {
+    const { calledAt, returnedAt } = write;
+    // one side of a split cannot allow for the clearings of nodes that it has forgotten
+    const mayMissClearings =
+      this.#timeline.isDivided(calledAt, returnedAt) &&
+      this.#timeline.hasOutageOf(MEMBER_KEPT_MS, calledAt, returnedAt);
     const clearings = this.writes.filter(
-      (w) => w.kind === 'clear' && w.outcome === 'stored' && this.isBefore(w, write),
+      (w) => w.kind === 'clear' && w.outcome === 'stored' && this.isBefore(w, write) && !mayMissClearings,
     );
     return this.writes.some(
       (other) =>
