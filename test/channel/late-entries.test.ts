@@ -84,6 +84,15 @@ test('a message that was published after a deletion is kept, whichever of them a
   for (const order of ordersOf([deletion, before, after])) t.is(channelWith(order).messages, 1);
 });
 
+test('a message whose id a clearing has freed is kept, although the deletion of its namesake arrives before the clearing', (t) => {
+  const message = entryIn('message1', 1_000, { explicitId: 'order-17' });
+  const deletion = entryIn('deletion', 2_000, { kind: 'deletion', data: '"order-17"' });
+  const clearing = entryIn('clearing', 3_000, { kind: 'deletion', data: 'null' });
+  const later = entryIn('later123', 4_000, { explicitId: 'order-17' });
+  for (const order of ordersOf([message, deletion, clearing, later]))
+    t.is(channelWith(order).messages, 1, order.map(({ log }) => log).join());
+});
+
 for (const [name, id] of Object.entries({
   'a publisher and a number': { ...NUMBERED, seq: 1 },
   'an id of the app': { explicitId: 'order-17' },

@@ -4,7 +4,7 @@ import type { EntryReader } from '../../wire/entry-reader.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import type { Channel } from './channel.js';
 import type { Deduplicator } from './deduplicator.js';
-import { type Entries, editOf } from './entries.js';
+import { type Entries, editOf, hasSameNumber } from './entries.js';
 import type { KeyStore } from './key-store.js';
 
 export class Deletions {
@@ -136,8 +136,7 @@ export class Deletions {
     if (entry.isErased || entry.isDeletion) return;
     const isCleared = channel.isCleared(entry);
     const isDeleted = isCleared || this.isDeletedById(channel, entry);
-    // a message that its publisher sent again to other owners is stored in several logs; deleting one entry deletes all
-    const others = channel.otherEntriesOf(address);
+    const others = this.#retriesOf(channel, address);
     if (!isDeleted && !others.some((other) => this.#entries.at(other).isErased)) return;
     // `entry` is no longer valid, because `at` always returns the same object
     channel.onErasing(this.#entries.at(address));
@@ -145,5 +144,16 @@ export class Deletions {
     if (!isCleared) this.#keys.onErased(this.#entries.at(address));
     this.onDiscarded();
     for (const other of others) this.#eraseIfDeleted(channel, other);
+  }
+
+  /**
+   * The other entries of a message that its publisher sent again to other owners; deleting one deletes all. An entry that only has
+   * the same id stays hidden but whole, because a clearing that is still on its way may have freed the id for it.
+   */
+  #retriesOf(channel: Channel, address: number): readonly number[] {
+    const others = channel.otherEntriesOf(address);
+    if (others.length === 0) return others;
+    const { user, publisher, seq } = this.#entries.at(address);
+    return others.filter((other) => hasSameNumber(this.#entries.at(other), { user, publisher, seq }));
   }
 }
