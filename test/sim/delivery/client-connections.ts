@@ -24,9 +24,9 @@ export abstract class ConnectedProgram {
   #dials: string[] = [];
   #flushWanted = false;
 
-  constructor(ports: ProcessPorts) {
+  constructor(ports: ProcessPorts, id = `client-${ports.host}`) {
     this.ports = ports;
-    this.id = `client-${ports.host}`;
+    this.id = id;
   }
 
   onLinkUp(peer: string, _generation: number, now: number, dialed?: string): void {

@@ -19,7 +19,8 @@ export class PageProgram extends ConnectedProgram implements Program, Page {
   readonly #outbox: Outbox;
 
   constructor(connection: ClientCoreOptions, options: OutboxOptions, world: World, ports: ProcessPorts) {
-    super(ports);
+    // connection numbers begin anew in each page, so with the same id it could get answers for the page before it
+    super(ports, `page-${ports.host}-${world.hosts[ports.host]!.starts}`);
     this.#world = world;
     this.#options = options;
     this.core = new ClientCore(connection, {
