@@ -20,7 +20,7 @@ export class PageProgram extends ConnectedProgram implements Program, Page {
 
   constructor(connection: ClientCoreOptions, options: OutboxOptions, world: World, ports: ProcessPorts) {
     // connection numbers begin anew in each page, so with the same id it could get answers for the page before it
-    super(ports, `page-${ports.host}-${world.hosts[ports.host]!.starts}`);
+    super(ports, `client-${ports.host}-${world.hosts[ports.host]!.starts}`);
     this.#world = world;
     this.#options = options;
     this.core = new ClientCore(connection, {
