@@ -50,6 +50,7 @@ testWithBrowser('halod status and the console show the state and the error of a 
   const { page, errors } = await openPage(browser, `${reading.url}/console`);
   await page.locator('#health', { hasText: 'The source mail is not read relation "missing"' }).waitFor();
   await postgres().create('missing');
+  await page.getByRole('link', { name: 'Sources' }).click();
   await page.locator('#sources tr', { hasText: `mailrunning${node}00` }).waitFor();
   t.deepEqual(errors, []);
 });
