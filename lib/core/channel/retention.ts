@@ -94,8 +94,11 @@ export class Retention {
   }
 
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
-    if (channel.length === 0 || !this.#ports.isTimeKnown()) return false;
-    return this.#store.entries.stampOf(channel.at(0)!) < (this.#ports.timeAt(now) - ageMs) * STAMPS_PER_MS;
+    if (channel.length === 0) return false;
+    const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
+    // until this node has compared its clock with others, only the time that the channel's entries confirm counts
+    const surelyPassed = this.#ports.isTimeKnown() ? stampNow : Math.min(stampNow, channel.lastStamp);
+    return this.#store.entries.stampOf(channel.at(0)!) < surelyPassed - ageMs * STAMPS_PER_MS;
   }
 
   #forgetIfIdle(channel: Channel, now: number): void {
