@@ -76,7 +76,7 @@ export class GroupCalls {
     });
   }
 
-  /** It also succeeds if there is no such group. */
+  /** Deleting a group that does not exist succeeds too. */
   delete(group: string, answer: ResultCallback<void>): void {
     checkGroupName(group);
     this.#call(

@@ -106,7 +106,7 @@ export class LocalReads {
       start = this.#startOfLast(channel, end, limit);
       const reading = new Reading(this.#store, channel, this.#positionBefore(channel, start), true);
       for (let i = start; i < end; i++) reading.add(i);
-      // an edit shows in its message, and what the owner has republished is no message of its own
+      // an edit is shown as part of the message it changes, and a republished value is not a new message
       entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
     const wantsBeginning = start === 0 && entries.length < limit;

@@ -19,7 +19,7 @@ export class PageProgram extends ConnectedProgram implements Program, Page {
   readonly #outbox: Outbox;
 
   constructor(connection: ClientCoreOptions, options: OutboxOptions, world: World, ports: ProcessPorts) {
-    // connection numbers begin anew in each page, so with the same id it could get answers for the page before it
+    // each page numbers its connections from the start, so it needs its own id, or it could get the answers of its predecessor
     super(ports, `client-${ports.host}-${world.hosts[ports.host]!.starts}`);
     this.#world = world;
     this.#options = options;
