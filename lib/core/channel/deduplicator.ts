@@ -44,6 +44,8 @@ export class Deduplicator {
   #forgottenSeenAt = 0;
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
+  /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
+  readonly #idUsedAgainAt = new WeakMap<Channel, number>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
@@ -95,7 +97,12 @@ export class Deduplicator {
     const hash = hashOf(channel, entry);
     if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
     this.#ids.addFurther(hash);
+    this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), entry.stamp, this.#entries.stampOf(other)));
     return null;
+  }
+
+  idUsedAgainAt(channel: Channel): number {
+    return this.#idUsedAgainAt.get(channel) ?? 0;
   }
 
   /**

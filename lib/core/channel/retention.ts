@@ -96,8 +96,10 @@ export class Retention {
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
     if (channel.length === 0) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
-    // until this node has compared its clock with others, only the time that the channel's entries confirm counts
-    const surelyPassed = this.#ports.isTimeKnown() ? stampNow : Math.min(stampNow, channel.lastStamp);
+    // this node's date may be wrong until it is compared, but an owner that has accepted an id again confirms that time
+    const surelyPassed = this.#ports.isTimeKnown()
+      ? stampNow
+      : Math.min(stampNow, this.#store.deduplicator.idUsedAgainAt(channel));
     return this.#store.entries.stampOf(channel.at(0)!) < surelyPassed - ageMs * STAMPS_PER_MS;
   }
 
