@@ -194,6 +194,8 @@ export const LIMITS = {
   statePageBytes: 512 * KiB,
   /** Items in a page of a pattern, and messages that a worker gets at once. */
   patternPageMax: 1_000,
+  /** Notes about late entries that a node keeps (core/patterns/notes.ts). */
+  notesMax: 2_000,
   /** Patterns that are read at once. One that is read on several nodes, or from positions far apart, counts several times. */
   patternStreamsMax: 50_000,
   groupsMax: 1_000,

@@ -11,6 +11,7 @@ import { bool, bytes, fail, list, text, uint } from './fields.js';
 import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
 import { LIMITS } from './limits.js';
 import type { PatternPlace } from './pattern-position.js';
+import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
 import { GAP_REASONS } from './routing.js';
 
 export const PATTERNS_FROM = 160;
@@ -54,6 +55,14 @@ const item: Field<PatternItem> = {
   ],
 };
 
+const note: Field<Note> = {
+  read(value) {
+    const [name, stamp] = list(value, 2);
+    return [text(name, NOTE_NAME_BYTES_MAX), uint(stamp)];
+  },
+  write: (note) => note,
+};
+
 const MESSAGES = {
   'pattern-refusal': [160, { req: uint, code: errorCode, message: textUpTo(1_000) }],
   /**
@@ -67,7 +76,7 @@ const MESSAGES = {
   /**
    * The sender has now sent all its items up to the stamp `upTo`. `deletions` are sent ahead of their turn. `ghosts` are the places of
    * entries that have arrived late, and so are items at later places. Gaps up to the stamp `gapsUpTo` may follow for entries
-   * that this page has passed.
+   * that this page has passed. Readers before the stamp `missedUpTo` get a gap for all channels.
    */
   'pattern-page': [
     162,
@@ -76,6 +85,7 @@ const MESSAGES = {
       upTo: uint,
       hasMore: bool,
       gapsUpTo: uint,
+      missedUpTo: uint,
       items: listOf(item),
       deletions: listOf(item),
       ghosts: listOf(place),
@@ -91,6 +101,8 @@ const MESSAGES = {
   'pattern-list': [167, { ...ofTable, choice, fromSlot: uint }],
   /** They are all that the sender owns in the slots before `toSlot`. */
   'pattern-names': [168, { req: uint, names: listOf(channel), toSlot: uint }],
+  /** All notes that the sender has (core/patterns/notes.ts). */
+  'pattern-notes': [169, { notes: listOf(note, LIMITS.notesMax) }],
 
   /** Creates the group, which then reads what follows the place `after`. */
   'group-put': [170, { ...ofGroup, choice, leaseMs: uint, after: place }],

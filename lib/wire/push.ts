@@ -13,13 +13,15 @@
  *             (a user's publisher) the highest sequence number and stamp (a time, see entry-bytes.ts). Before wire version 3
  *             and format 4 the last two numbers are missing, and ignored.
  *
- * Since wire version 3, three more parts share the kind `removed`, each with a flag of its own:
+ * Since wire version 3, four more parts share the kind `removed`, each with a flag of its own:
  *
  *   survivors head  (name  stamp)*
  *   census    head  slot  followsAllValues  unlistedUpTo  (log 8  end  purgedUpTo  forgottenStamp)*
  *             What the sender has had of a slot, after any number of `survivors` with what it still has (core/channel/census.ts).
  *   ids       head  slot  stamp  hash*
  *             Ids of messages that retention has just removed. `stamp` was the slot's highest at that time.
+ *   notes     head  (name  stamp)*
+ *             Only in journals and backups: what readers of patterns may have missed (core/patterns/notes.ts).
  *
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
@@ -31,8 +33,9 @@ import { LIMITS } from './limits.js';
 const HAS_WRITER = 4;
 const HEAD_BYTES = 4;
 /** The flags that distinguish the parts of the kind `removed`. */
-const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12 } as const;
-const FACTS_MASK = 12;
+const FACTS = { removed: 0, survivors: 4, census: 8, ids: 12, notes: 16 } as const;
+const FACTS_MASK = 28;
+export const NOTE_NAME_BYTES_MAX = 96;
 /** Room for a number. */
 const NUMBER_BYTES_MAX = 8;
 /** This keeps a part below its maximum size of 1 MiB. */
@@ -79,6 +82,8 @@ export interface Removed {
 /** The hash of a channel's name and the stamp of its oldest entry; or the hash of a key that has a kept entry, and 0. */
 export type Survivor = readonly [name: number, stamp: number];
 
+export type Note = readonly [name: string, stamp: number];
+
 export interface SeenLog {
   readonly id: LogId;
   /** The sender has received all entries up to this number. */
@@ -103,7 +108,8 @@ export type Facts =
   | ({ readonly type: 'removed' } & Removed)
   | { readonly type: 'survivors'; readonly survivors: readonly Survivor[] }
   | ({ readonly type: 'census' } & CensusPart)
-  | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] };
+  | { readonly type: 'ids'; readonly slot: Slot; readonly stamp: number; readonly hashes: readonly number[] }
+  | { readonly type: 'notes'; readonly notes: readonly Note[] };
 
 /** Writes the parts that are not entries; each call returns where its part starts, and `length` is where it ends. */
 export class PartWriter extends ByteWriter {
@@ -176,6 +182,16 @@ export class PartWriter extends ByteWriter {
     return this.#close(start, PART.removed | FACTS.ids);
   }
 
+  notes(notes: Iterable<Note>): number {
+    const start = this.#open(0);
+    for (const [name, stamp] of notes) {
+      this.reserve(NAMES_BYTES_MAX);
+      this.text(name);
+      this.uint(stamp);
+    }
+    return this.#close(start, PART.removed | FACTS.notes);
+  }
+
   #numbers(numbers: readonly number[]): void {
     this.reserve(numbers.length * NUMBER_BYTES_MAX);
     for (const number of numbers) this.uint(number);
@@ -228,6 +244,8 @@ class PartReader extends ByteReader {
     if (flags === FACTS.removed) return { type: 'removed', ...this.removed() };
     if (flags === FACTS.survivors)
       return { type: 'survivors', survivors: this.#rest(() => [this.uint(), this.uint()]) };
+    if (flags === FACTS.notes)
+      return { type: 'notes', notes: this.#rest(() => [this.text(NOTE_NAME_BYTES_MAX), this.uint()]) };
     const slot = this.#slot();
     if (flags === FACTS.ids)
       return { type: 'ids', slot, stamp: this.uint(), hashes: this.#rest(() => this.uint() || malformed('hash')) };

@@ -130,23 +130,6 @@ test('a reader gets a gap for all channels after an eviction, and after the clus
   t.deepEqual(shown(cluster.readAll('order:*', evicted.position).items), ['gap in ']);
 });
 
-test('an entry that only a cut-off owner had is delivered once, although the reader is past its stamp', (t) => {
-  for (const isRetried of [true, false]) {
-    const cluster = new PatternCluster(3);
-    const owner = cluster.ownerOf('order:1');
-    const other = cluster.live.find((node) => node !== owner)!;
-    const { position: start } = cluster.read('order:*', 'now', other);
-    cluster.isolate(owner);
-    cluster.publish(owner, 'order:1', 'late', 'id');
-    cluster.run(8_000);
-    if (isRetried) cluster.send('late', { channel: 'order:1', explicitId: 'id' }, other);
-    const during = cluster.readAll('order:*', start, other);
-    cluster.rejoin();
-    t.deepEqual(shown([...during.items, ...cluster.readAll('order:*', during.position, owner).items]), ['late']);
-    t.deepEqual(shown(cluster.readAll('order:*', start, owner).items), ['late']);
-  }
-});
-
 test('a read after a deletion has none of the text, although its node had fetched it', (t) => {
   const cluster = new PatternCluster(3);
   const { position } = cluster.read('order:*', 'now');

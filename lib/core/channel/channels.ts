@@ -267,6 +267,11 @@ export class Channels {
     );
   }
 
+  /** Call it when `store.closed.notes` have changed. */
+  writeNotes(): void {
+    this.#journal?.onNotesChanged();
+  }
+
   /** The lowest stamp of a publish that waits for its commit; infinity if none does. */
   get oldestUncommittedStamp(): number {
     return this.#delivery.oldestUncommittedStamp;

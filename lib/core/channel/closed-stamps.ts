@@ -3,8 +3,12 @@
  * new entries higher stamps, and an entry with a lower one that still arrives is late (docs/design/patterns.md).
  */
 import type { Slot } from '../../wire/ids.js';
+import { LIMITS } from '../../wire/limits.js';
+import type { Note } from '../../wire/push.js';
 
 export class ClosedStamps {
+  /** The stamp of each note (../patterns/notes.ts), by its name. */
+  readonly notes = new Map<string, number>();
   readonly #slots: number;
   #floor = 0;
   #highest = 0;
@@ -53,6 +57,18 @@ export class ClosedStamps {
   of(slot: Slot): number {
     if (this.#latest === null) return 0;
     return this.#latest.owned.has(slot) ? this.#latest.stamp : (this.#earlier![slot] ?? 0);
+  }
+
+  /** Returns whether a note was news. */
+  learn(notes: readonly Note[]): boolean {
+    let isNews = false;
+    for (const [name, stamp] of notes) {
+      const hasRoom = this.notes.has(name) || this.notes.size < LIMITS.notesMax;
+      if (!hasRoom || stamp <= (this.notes.get(name) ?? 0)) continue;
+      this.notes.set(name, stamp);
+      isNews = true;
+    }
+    return isNews;
   }
 
   /** This node has given the slot up, so entries that it gets again are no news. */

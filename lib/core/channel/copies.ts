@@ -120,7 +120,7 @@ export class Copies {
   }
 
   #noteMissing({ members }: Table, now: number): void {
-    for (const id of this.#away) this.#missing.set(id, now);
+    for (const id of this.away) this.#missing.set(id, now);
     for (const { id } of members) this.#missing.delete(id);
     for (const id of this.#missing.keys()) if (this.#missing.size > LIMITS.membersMax) this.#missing.delete(id);
   }
@@ -175,7 +175,7 @@ export class Copies {
   }
 
   /** The members that are not live. */
-  get #away(): NodeId[] {
+  get away(): NodeId[] {
     return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);
   }
 
@@ -200,18 +200,18 @@ export class Copies {
     const { acks, lostLogSearchMs } = this.#options;
     const waitMs = acks === 1 ? lostLogSearchMs / 10 : lostLogSearchMs;
     if (this.#table === null || now - this.#changedAt < waitMs || !this.#isLinkedWithAll) return false;
-    return acks === 1 || (this.#away.length < acks && !this.mayBeSplit);
+    return acks === 1 || (this.away.length < acks && !this.mayBeSplit);
   }
 
   /** Enough nodes are away to commit entries, and they may still be running. */
   get mayBeSplit(): boolean {
-    const away = this.#away;
+    const away = this.away;
     return away.length >= this.#requiredHolders && !away.every(this.#isRefusing);
   }
 
   /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */
   isWholeFor(ms: number, now: number): boolean {
-    if (now - this.#changedAt < ms || this.#away.length > 0 || !this.#isLinkedWithAll) return false;
+    if (now - this.#changedAt < ms || this.away.length > 0 || !this.#isLinkedWithAll) return false;
     return [...this.#missing.values()].every((since) => now - since >= this.#options.removedKeyTtlMs);
   }
 

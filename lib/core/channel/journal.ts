@@ -56,6 +56,10 @@ export class Journal {
     this.#pieces.addEntry(this.#store.entries, address);
   }
 
+  onNotesChanged(): void {
+    this.#pieces.addNotes(this.#store.closed.notes);
+  }
+
   /** Adds a push from a peer, or a record from `copyStore`. */
   onReceived(pushed: Uint8Array): void {
     this.#pieces.addBytes(Buffer.from(pushed.buffer, pushed.byteOffset, pushed.byteLength), 0, pushed.byteLength);

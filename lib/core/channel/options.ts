@@ -116,3 +116,8 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
 export function ruleOf({ rules, history }: ChannelsOptions, channel: string): ChannelRule {
   return rules.find(({ pattern }) => matches(pattern, channel)) ?? { pattern: '*', history, hasPresence: true };
 }
+
+/** How long any channel keeps a message, at most. */
+export function longestAgeMs({ history, rules }: ChannelsOptions): number {
+  return Math.max(history.ageMs, ...rules.map((rule) => rule.history.ageMs));
+}

@@ -211,6 +211,9 @@ export class Receiver {
         if (facts.stamp >= this.#store.stampAt(now - this.#store.options.idTtlMs))
           this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
         return;
+      case 'notes':
+        this.#store.closed.learn(facts.notes);
+        return;
       default:
         facts satisfies never;
     }

@@ -43,6 +43,7 @@ interface PlannedRun {
 export function* copyStore(store: ChannelStore, includes = (_: SlotState): boolean => true): Generator<Uint8Array> {
   const pieces = new Pieces();
   const copy = new Peer('' as NodeId);
+  pieces.addNotes(store.closed.notes);
   try {
     for (const slot of store.slots) {
       // a slot that is being filled gets its values before its logs, and will not get them again

@@ -23,7 +23,7 @@ import { Entries } from './entries.js';
 import { KeyStore } from './key-store.js';
 import { keptNameOf } from './keys.js';
 import { SlotLog, type Writer } from './log.js';
-import { type ChannelsOptions, ruleOf } from './options.js';
+import { type ChannelsOptions, longestAgeMs, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
 import { SlotState } from './slot.js';
 
@@ -495,8 +495,7 @@ export class ChannelStore {
   /** Forgets old ids, and channels that were evicted long ago. */
   tick(now: number): void {
     this.deduplicator.tick(now);
-    const { history, rules } = this.options;
-    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, history.ageMs, ...rules.map((rule) => rule.history.ageMs));
+    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, longestAgeMs(this.options));
     this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
   }
 

@@ -51,6 +51,10 @@ export class Pieces {
     if (hashes.length > 0) this.#addPart((parts) => parts.ids(slot, stamp, hashes));
   }
 
+  addNotes(notes: ReadonlyMap<string, number>): void {
+    if (notes.size > 0) this.#addPart((parts) => parts.notes(notes));
+  }
+
   /** `write` returns where its part starts. */
   #addPart(write: (parts: PartWriter) => number): void {
     this.#parts ??= new PartWriter();

@@ -2,18 +2,17 @@
  * Entries that have reached this node after it had closed their stamps, from a node that was away. Readers may be past those stamps,
  * so each such entry gets a new place, after all that is closed. Every node is asked for each page, so this node need not be the owner.
  */
-import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { Copies } from '../channel/copies.js';
 import type { ChannelStore } from '../channel/store.js';
 import { RANKS, slotOfPlace, storedItem } from './items.js';
+import type { PatternNotes } from './notes.js';
 import type { Selection } from './selection.js';
 
 /** Beyond this number, the oldest become one gap for all channels. */
 const RECORDS_MAX = 10_000;
-const KEPT_MS = 24 * 3_600_000;
 
 interface LateRecord {
   /** The place at which readers get it. */
@@ -27,9 +26,11 @@ interface LateRecord {
 export class LateEntries {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #notes: PatternNotes;
   #records: LateRecord[] = [];
 
-  constructor(store: ChannelStore, copies: Copies) {
+  constructor(store: ChannelStore, copies: Copies, notes: PatternNotes) {
+    this.#notes = notes;
     this.#store = store;
     this.#copies = copies;
   }
@@ -49,6 +50,7 @@ export class LateEntries {
         ? { stamp: closed.take(this.#store.stampAt(now)), rank: rank + RANKS.late }
         : { stamp: entries.stampOf(retry), rank };
     this.#records.push({ place, channel: channel.name, ghost });
+    this.#notes.onLate(place.stamp);
     if (this.#records.length < RECORDS_MAX) return;
     const dropped = this.#records.splice(0, RECORDS_MAX / 2);
     const stamp = Math.max(...dropped.map((record) => record.place.stamp));
@@ -86,8 +88,7 @@ export class LateEntries {
     return [{ stamp: place.stamp, rank: slotOfPlace(place) + RANKS.notStored, channel: name, gap: 'reset' }, item];
   }
 
-  forgetOld(now: number): void {
-    const oldest = this.#store.stampAt(now) - KEPT_MS * STAMPS_PER_MS;
+  forgetBefore(oldest: number): void {
     if ((this.#records[0]?.place.stamp ?? oldest) < oldest)
       this.#records = this.#records.filter(({ place }) => place.stamp >= oldest);
   }

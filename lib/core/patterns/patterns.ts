@@ -4,6 +4,7 @@ import type { PatternMessage } from '../../wire/patterns.js';
 import { GroupCalls } from '../groups/calls.js';
 import type { GroupParts } from '../groups/group.js';
 import { Groups } from '../groups/groups.js';
+import { PatternNotes } from './notes.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
 import { PatternRequests } from './requests.js';
@@ -17,12 +18,14 @@ export class Patterns {
   readonly questions: PatternQuestions;
   readonly groupCalls: GroupCalls;
   readonly #groups: Groups;
+  readonly #notes: PatternNotes;
   readonly #requests: PatternRequests;
 
   constructor(parts: SourceParts & ReadParts & QuestionParts & GroupParts) {
     const requests = new PatternRequests(parts, (message) => this.onMessage(parts.self, message));
     this.#requests = requests;
-    this.sources = new PatternSources(parts, requests);
+    this.#notes = new PatternNotes(parts.channels, requests);
+    this.sources = new PatternSources(parts, requests, this.#notes);
     this.reads = new PatternReads(parts, requests);
     this.questions = new PatternQuestions(parts, requests);
     this.#groups = new Groups(parts, requests, this.reads);
@@ -38,6 +41,8 @@ export class Patterns {
       case 'pattern-count':
       case 'pattern-list':
         return this.sources.onQuestion(from, m);
+      case 'pattern-notes':
+        return this.#notes.onNotes(m.notes);
       case 'pattern-wake':
         return this.reads.onWake(m.stream);
       case 'group-put':
@@ -58,6 +63,7 @@ export class Patterns {
   }
 
   onTable(): void {
+    this.#notes.sendAgain();
     this.sources.endStreams();
     this.reads.closeStreams();
     this.#groups.dropOutdated();
@@ -65,6 +71,7 @@ export class Patterns {
 
   /** Frames to and from the peer may be lost, or it has failed. */
   onPeerReset(peer: NodeId): void {
+    this.#notes.sendAgain();
     this.sources.endStreams(peer);
     this.#groups.onPeerReset(peer);
     this.#requests.onPeerReset(peer);

@@ -14,7 +14,7 @@ import type { Selection } from './selection.js';
 const RECENT_BYTES_MAX = 2 * 1024 * 1024;
 const DELETIONS_MAX = 10_000;
 
-export type SourcePage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req'>;
+export type SourcePage = Omit<PatternMessageOf<'pattern-page'>, 'type' | 'req' | 'missedUpTo'>;
 
 export class PatternSource {
   readonly selection: Selection;

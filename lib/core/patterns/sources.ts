@@ -8,10 +8,12 @@ import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { Channels } from '../channel/channels.js';
+import { longestAgeMs } from '../channel/options.js';
 import { COST, type Work } from '../slices.js';
 import { visitChannels } from './backlog.js';
 import { itemOf, RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
+import type { PatternNotes } from './notes.js';
 import type { PatternRequests, RequestParts } from './requests.js';
 import { Selection, SelectionIndex } from './selection.js';
 import { PatternSource } from './source.js';
@@ -45,6 +47,7 @@ interface WaitingPull {
 export class PatternSources {
   readonly #parts: SourceParts;
   readonly #requests: PatternRequests;
+  readonly #notes: PatternNotes;
   readonly #late: LateEntries;
   /** By node and number. */
   readonly #streams = new Map<string, Stream>();
@@ -52,10 +55,11 @@ export class PatternSources {
   readonly #waiting = new Map<Stream, WaitingPull>();
   #sweepAt = 0;
 
-  constructor(parts: SourceParts, requests: PatternRequests) {
+  constructor(parts: SourceParts, requests: PatternRequests, notes: PatternNotes) {
     this.#parts = parts;
     this.#requests = requests;
-    this.#late = new LateEntries(parts.channels.store, parts.channels.copies);
+    this.#notes = notes;
+    this.#late = new LateEntries(parts.channels.store, parts.channels.copies, notes);
   }
 
   get size(): number {
@@ -107,6 +111,7 @@ export class PatternSources {
     const stream = this.#streams.get(`${from} ${id}`);
     if (stream === undefined || this.#waiting.has(stream)) return this.#requests.refuse(from, req);
     stream.pulledAt = this.#parts.slices.now;
+    this.#notes.onRead(stream.pulledAt);
     this.#waiting.set(stream, { request, closed: null });
     this.#parts.core.requestFlush();
   }
@@ -146,6 +151,7 @@ export class PatternSources {
   /** Answers the pulls that can be answered. Call it after the channels have delivered what is committed. */
   flush(now: number): void {
     const { channels, slices } = this.#parts;
+    this.#notes.flush(now);
     if (this.#waiting.size === 0 || !channels.areAllReadable(now)) return;
     const uncommittedFrom = channels.oldestUncommittedStamp;
     for (const [stream, pull] of this.#waiting) {
@@ -170,14 +176,18 @@ export class PatternSources {
     const page = yield* source.read(closed, Math.min(limit, LIMITS.patternPageMax), this.#parts.slices.now);
     const hasEnded = this.#streams.get(`${from} ${id}`) !== stream;
     if (hasEnded) this.#requests.refuse(from, req);
-    else this.#requests.send(from, { type: 'pattern-page', req, ...page });
+    else this.#requests.send(from, { type: 'pattern-page', req, ...page, missedUpTo: this.#notes.missedUpTo });
     yield COST.send;
   }
 
   tick(now: number): void {
     if (now < this.#sweepAt) return;
     this.#sweepAt = now + IDLE_MS / 3;
-    this.#late.forgetOld(now);
+    const { store } = this.#parts.channels;
+    // a reader before this stamp gets a gap for all channels anyway
+    const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, longestAgeMs(store.options)));
+    this.#late.forgetBefore(oldest);
+    this.#notes.forgetBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);
   }
 

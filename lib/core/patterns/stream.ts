@@ -45,6 +45,8 @@ export class PatternStream {
   /** Null for a stream that begins now, until its first round has found out when that is. */
   #window: ItemWindow | null;
   #gapsUpTo = 0;
+  /** Readers get a gap for all channels at this stamp. */
+  #missedUpTo: number;
   #isWoken = false;
   #isClosed = false;
   #roundsBegun = 0;
@@ -53,6 +55,7 @@ export class PatternStream {
   constructor(requests: PatternRequests, settings: StreamSettings) {
     this.#requests = requests;
     this.#settings = settings;
+    this.#missedUpTo = settings.clusterBeganAt;
     this.#owners = new Map(requests.owners().map((id) => [id, { pending: [], upTo: 0, hasMore: true }]));
     this.#window = settings.after === 0 ? null : new ItemWindow(settings.after);
   }
@@ -153,6 +156,7 @@ export class PatternStream {
       owner.upTo = page.upTo;
       owner.hasMore = page.hasMore;
       this.#gapsUpTo = Math.max(this.#gapsUpTo, page.gapsUpTo);
+      this.#missedUpTo = Math.max(this.#missedUpTo, page.missedUpTo);
       for (const deletion of page.deletions) this.#window.addDeletion(deletion);
       for (const ghost of page.ghosts) this.#ghosts.add(formatPlace(ghost));
     }
@@ -163,7 +167,7 @@ export class PatternStream {
     const isNext = (stamp: number): boolean => stamp > window.upTo && stamp <= upTo;
     const items = this.#progress.flatMap(({ pending }) => pending.filter(({ stamp }) => isNext(stamp)));
     for (const owner of this.#progress) owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
-    const stamp = this.#settings.clusterBeganAt;
+    const stamp = this.#missedUpTo;
     if (isNext(stamp)) items.push({ stamp, rank: RANKS.ofAll, channel: '', gap: 'unknown' });
     items.sort(comparePlaces);
     // several nodes may report the same gap, or the same retry of a late entry

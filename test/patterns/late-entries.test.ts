@@ -1,0 +1,82 @@
+/** A message that turns up behind a reader's position reaches the reader, or a gap does, whichever nodes are left by then. */
+import test from 'ava';
+import { PatternCluster, shown } from './cluster.js';
+
+const GAP_OF_ALL = 'gap in ';
+
+/** The owner of `order:1` is cut off with an entry that only it has, and a reader passes that entry's stamp. */
+function passLateEntry(nodes: number, retry = false) {
+  const cluster = new PatternCluster(nodes);
+  const owner = cluster.ownerOf('order:1');
+  const other = cluster.live.find((node) => node !== owner)!;
+  const { position: start } = cluster.read('order:*', 'now', other);
+  cluster.isolate(owner);
+  cluster.publish(owner, 'order:1', 'late', 'id');
+  cluster.run(8_000);
+  if (retry) cluster.send('late', { channel: 'order:1', explicitId: 'id' }, other);
+  const heir = cluster.live.find((node) => node !== owner && node.core.channels.isReadable('order:1'))!;
+  return { cluster, owner, heir, start, during: cluster.readAll('order:*', start, other) };
+}
+
+test('an entry that only a cut-off owner had is delivered once, although the reader is past its stamp', (t) => {
+  for (const retry of [true, false]) {
+    const { cluster, owner, start, during } = passLateEntry(3, retry);
+    cluster.rejoin();
+    t.deepEqual(shown([...during.items, ...cluster.readAll('order:*', during.position, owner).items]), ['late']);
+    t.deepEqual(shown(cluster.readAll('order:*', start, owner).items), ['late']);
+  }
+});
+
+test('if the node that has seen it arrive is gone, only readers that do not have it yet get a gap', (t) => {
+  const { cluster, heir, during } = passLateEntry(3);
+  cluster.rejoin();
+  const { position } = cluster.readAll('order:*', during.position);
+  cluster.kill(heir);
+  cluster.add();
+  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), [GAP_OF_ALL]);
+  t.deepEqual(shown(cluster.readAll('order:*', position).items), []);
+});
+
+test('that gap outlasts a restart of all nodes', (t) => {
+  const { cluster, owner, during } = passLateEntry(3);
+  cluster.rejoin();
+  const records = cluster.backupOf(owner);
+  for (const node of cluster.live) cluster.kill(node);
+  cluster.add(records);
+  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), [GAP_OF_ALL]);
+});
+
+test('a node that has taken the slot over while nobody read still recognises the entry as late', (t) => {
+  const { cluster, heir, during } = passLateEntry(4);
+  heir.core.drain(cluster.now);
+  cluster.runUntil(() => heir.core.state === 'left', 30_000);
+  cluster.kill(heir);
+  cluster.run(5_000);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', during.position).items), ['late']);
+});
+
+test('after a split in which the other side had all copies of a channel, a reader gets one gap', (t) => {
+  const cluster = new PatternCluster(6);
+  const { table } = cluster.live[0]!.core.placement;
+  const holders = table.holdersOf(cluster.live[0]!.core.placement.slotOf('order:1'));
+  const farSide = cluster.live.filter(({ core }) => holders.includes(core.id));
+  const reader = cluster.live.find((node) => !farSide.includes(node))!;
+  const { position: start } = cluster.read('order:*', 'now', reader);
+  cluster.isolate(...farSide);
+  cluster.run(30_000);
+  t.true(cluster.send('far', { channel: 'order:1' }, farSide[0]).ok);
+  const during = cluster.readAll('order:*', start, reader);
+  t.deepEqual(shown(during.items), [GAP_OF_ALL]);
+  cluster.rejoin();
+  t.deepEqual(shown(cluster.readAll('order:*', during.position, reader).items), [GAP_OF_ALL]);
+});
+
+test('a cluster in which no pattern is read keeps no notes', (t) => {
+  const cluster = new PatternCluster(4);
+  cluster.isolate(...cluster.live.slice(0, 2));
+  cluster.run(30_000);
+  for (const node of cluster.live) cluster.send('hello', { channel: 'order:1' }, node);
+  cluster.rejoin();
+  for (const { core } of cluster.live) t.is(core.channels.store.closed.notes.size, 0);
+});
