@@ -140,7 +140,8 @@ export class PeerNetwork {
 
   #forget(peer: NodeId): void {
     this.#connections.delete(peer);
-    this.#wires.delete(peer);
+    // a new process of the peer may have linked already
+    if (!this.#linked.has(peer)) this.#wires.delete(peer);
     this.#parts.clock.forget(peer);
     this.#unreachable.delete(peer);
   }
