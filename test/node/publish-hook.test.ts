@@ -242,3 +242,22 @@ test('the error for a client that may read but not publish names the cause', asy
   const readOnly = await startApp(t, { authorize: (_who, action) => action === 'subscribe', onPublish() {} });
   t.regex(await outcomeOf(clientOf(t, [readOnly.url]).publish('room', 1)), /^forbidden: this client may not publish/);
 });
+
+for (const transport of ['websocket', 'poll'] as const) {
+  test(`over ${transport}, an attempt that waits for the hook does not bring back its message, which was stored and cleared meanwhile`, async (t) => {
+    let release: (() => void) | undefined;
+    const node = await startApp(t, {
+      onPublish: () =>
+        release ? undefined : new Promise<undefined>((resolve) => (release = () => resolve(undefined))),
+    });
+    const slow = clientOf(t, [node.url], transport).publish('room', 'secret', { id: 'one' });
+    await until(() => release !== undefined);
+    await node.publish('room', 'secret', { id: 'one', as: 'ann' });
+    // ages are rounded to a millisecond
+    await pause(5);
+    await node.deleteHistory('room');
+    release!();
+    await slow;
+    t.deepEqual(await stored(node), []);
+  });
+}

@@ -21,6 +21,11 @@ export interface BatchPorts {
   onAnswered(outcomes: readonly PublishOutcome[]): void;
 }
 
+/** The messages after they have waited for the app. With its true age, one that was stored elsewhere and deleted meanwhile stays deleted. */
+export function aged(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
+  return items.map((item) => ({ ...item, ageMs: (item.ageMs ?? 0) + waitedMs }));
+}
+
 /** All at once, because the next frame of a connection must not overtake this one. */
 export function publishBatch(items: readonly PublishItem[], ports: BatchPorts, now: number): void {
   const batch = new Batch(items.length, ports);

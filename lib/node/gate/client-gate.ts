@@ -3,6 +3,7 @@
  * hook, charges the quotas and renews tokens, and keeps the order of the commands while it waits. A door turns its frames into
  * commands for `accept`, and each command into calls of `identify`, `request` and `renew`.
  */
+import { aged } from '../../core/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
@@ -160,12 +161,14 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   request(message: ClientMessage): void {
     if (message.type === 'ping' || (this.#waiting === null && !this.#needsApp(message))) return this.#perform(message);
     const waiting = this.#waiting ?? this.#beginWaiting();
+    const arrivedAt = this.context.now();
     const check = this.#ask(message, waiting.turns);
     const finish = this.context.boundary.guard(
       (result: ClientMessage | HalodError) => {
         if (this.#waiting !== waiting) return;
         if (result instanceof HalodError) this.session?.refuse(message, result);
-        else this.#perform(result);
+        else if (result.type !== 'publish') this.#perform(result);
+        else this.#perform({ ...result, messages: aged(result.messages, this.context.now() - arrivedAt) });
       },
       (refusal) => this.closeWith(refusal),
     );

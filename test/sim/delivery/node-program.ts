@@ -10,6 +10,7 @@ import type { MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { Member } from '../../../lib/core/membership/types.js';
 import { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
+import { aged } from '../../../lib/core/session/publish-batch.js';
 import type { Session } from '../../../lib/core/session/session.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../../lib/core/types.js';
@@ -272,7 +273,9 @@ export class DeliveryNodeProgram implements Program {
   #waitsForHook(key: string, message: ClientMessage, now: number): boolean {
     const hookMs = message.type === 'publish' ? (this.#options.hookMs?.() ?? 0) : 0;
     if (message.type === 'ping' || (hookMs === 0 && !this.#hooked.some((other) => other.key === key))) return false;
-    this.#hooked.push({ key, message, dueAt: Math.max(now + hookMs, this.#hooked.at(-1)?.dueAt ?? 0) });
+    const dueAt = Math.max(now + hookMs, this.#hooked.at(-1)?.dueAt ?? 0);
+    const later = message.type === 'publish' ? { ...message, messages: aged(message.messages, dueAt - now) } : message;
+    this.#hooked.push({ key, message: later, dueAt });
     return true;
   }
 
