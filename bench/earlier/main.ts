@@ -25,7 +25,7 @@ async function measure(nodes: number, seconds: number): Promise<number[]> {
   try {
     for (const system of [halod, halodEarlier]) testbeds.push(await Testbed.open(system, nodes, SETUP));
     await Promise.all(testbeds.map((testbed) => testbed.connectAll()));
-    await Promise.all(testbeds.map(floodUntilWarm));
+    await Promise.all(testbeds.map((testbed) => floodUntilWarm(testbed)));
     const marks = await Promise.all(testbeds.map((testbed) => testbed.mark()));
     await pause(seconds * 1e3);
     const figures = await Promise.all(testbeds.map((testbed, i) => testbed.since(marks[i]!)));

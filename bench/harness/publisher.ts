@@ -16,17 +16,25 @@ import { percentile } from './stats.js';
 export interface PublisherSetup extends ReadersSetup {
   readonly payloadBytes: number;
   readonly wantsAcks: boolean;
+  /** Connects to every node instead of the first, for `route`, and floods with these sizes instead of `WINDOW` and `BATCH`. */
+  readonly apps?: { readonly window: number; readonly batch: number } | undefined;
 }
 
 /** Maximum in flight: deliveries to readers in a flood, unacknowledged messages in a burst. */
 const WINDOW = 8_192;
 const BATCH = 256;
 const SEND_INTERVAL_MS = 1;
+/** A flood's messages have all arrived after this time. */
+const UNDER_WAY_MS = 1_000;
 const PROBLEMS_MAX = 20;
 
 export class LoadPublisher {
   readonly #setup: PublisherSetup;
-  readonly #wire: PublisherWire;
+  /** By node. */
+  readonly #wires: readonly PublisherWire[];
+  readonly #unflushed = new Set<PublisherWire>();
+  /** By channel, the node at which it is published; the first if it has none. */
+  #nodes: readonly number[] = [];
   readonly #channelNames: readonly string[];
   readonly #sentPerChannel: Int32Array;
   readonly #readersPerChannel: number;
@@ -67,11 +75,13 @@ export class LoadPublisher {
       });
     }).listen(setup.progressPath);
     this.#channelNames = Array.from({ length: setup.channels }, (_, channel) => channelName(setup.kind, channel));
+    const endpoints = setup.apps === undefined ? setup.endpoints.slice(0, 1) : setup.endpoints;
+    let connecting = endpoints.length;
     const link = {
       kind: setup.kind,
       channels: this.#channelNames,
       wantsAcks: setup.wantsAcks,
-      ready,
+      ready: () => void (--connecting === 0 && ready()),
       acked: (id: number) => this.#onAcked(id),
       flushAcked: () => {
         const end = this.#flushEnds.shift() ?? 0;
@@ -83,7 +93,14 @@ export class LoadPublisher {
       },
       reportProblem: (why: string) => this.#problem(`publisher: ${why}`),
     };
-    this.#wire = WIRES[setup.wire].publisher(link, setup.endpoints);
+    this.#wires = endpoints.map((_, node) => WIRES[setup.wire].publisher(link, setup.endpoints.slice(node)));
+  }
+
+  /** Stops a flood, and publishes each channel at this node from then on. A channel's messages keep their order. */
+  async route(nodes: readonly number[]): Promise<void> {
+    this.stop();
+    await pause(UNDER_WAY_MS);
+    this.#nodes = nodes;
   }
 
   /** Publishes to random channels, as fast as the window allows, until `stop`. */
@@ -167,14 +184,17 @@ export class LoadPublisher {
     const sequence = this.#sentPerChannel[channel]!++;
     fillPayload(this.#payload, sequence, channel, nowMicros());
     if (this.#setup.wantsAcks) this.#unacked.set(this.#sent, { channel, sequence });
-    this.#wire.add(this.#sent++, channel, this.#payload);
+    const wire = this.#wires[this.#nodes[channel] ?? 0]!;
+    this.#unflushed.add(wire);
+    wire.add(this.#sent++, channel, this.#payload);
   }
 
   #flush(): void {
     if (this.#flushed === this.#sent) return;
     this.#flushed = this.#sent;
     if (this.#setup.wantsAcks) this.#flushEnds.push(this.#sent);
-    this.#wire.flush();
+    for (const wire of this.#unflushed) wire.flush();
+    this.#unflushed.clear();
   }
 
   #randomChannel(): number {
@@ -186,9 +206,10 @@ export class LoadPublisher {
   }
 
   #fillWindow(): void {
+    const { window, batch: batchMax } = this.#setup.apps ?? { window: WINDOW, batch: BATCH };
     // at most half the window, so that the next batch can go out before this one is fully delivered
-    const batch = Math.max(1, Math.min(BATCH, Math.floor(WINDOW / this.#readersPerChannel / 2)));
-    while (this.#mode === 'flood' && (this.#sent + batch) * this.#readersPerChannel - this.#delivered <= WINDOW) {
+    const batch = Math.max(1, Math.min(batchMax, Math.floor(window / this.#readersPerChannel / 2)));
+    while (this.#mode === 'flood' && (this.#sent + batch) * this.#readersPerChannel - this.#delivered <= window) {
       for (let index = 0; index < batch; index++) this.#send(this.#randomChannel());
       this.#flush();
     }

@@ -8,7 +8,7 @@ import { killChildren, type RunningProcess } from '../../lib/cli/processes.js';
 import type { ComparedSystem, StartedCluster } from '../peers/system.js';
 import type { ChannelKind } from '../peers/wires/wire.js';
 import { type Faults, missingOf } from './checker.js';
-import { cpuMsOf, machineBusyMs, pssBytesOf } from './proc.js';
+import { cpuMsOf, machineBusyMs, pssBytesOf, writesOf } from './proc.js';
 import type { LoadPublisher, PublisherSetup } from './publisher.js';
 import type { Readers } from './readers.js';
 import { type Remote, type RemoteProcess, startRemote } from './remote.js';
@@ -22,6 +22,7 @@ export interface TestbedSetup {
   readonly channels?: number;
   readonly payloadBytes: number;
   readonly wantsAcks?: boolean;
+  readonly apps?: PublisherSetup['apps'];
   /** Extra command-line options for halod's nodes. */
   readonly options?: readonly string[];
   /** Options of Node.js itself, for servers that run on it. */
@@ -44,6 +45,7 @@ interface Mark {
   /** By node. */
   readonly nodesMs: readonly number[];
   readonly brokerMs: number;
+  readonly writes: number;
   readonly generatorMs: number;
   readonly machineMs: number;
 }
@@ -52,6 +54,7 @@ const CONNECT_AT_ONCE = 50;
 const LAST_DELIVERY_TIMEOUT_MS = 3_000;
 
 export class Testbed {
+  readonly system: ComparedSystem;
   readonly cluster: StartedCluster;
   readonly #directory: string;
   readonly #processes: readonly [RemoteProcess<LoadPublisher>, RemoteProcess<Readers>];
@@ -59,11 +62,13 @@ export class Testbed {
   readonly #killed = new Set<RunningProcess>();
 
   private constructor(
+    system: ComparedSystem,
     setup: TestbedSetup,
     directory: string,
     cluster: StartedCluster,
     processes: readonly [RemoteProcess<LoadPublisher>, RemoteProcess<Readers>],
   ) {
+    this.system = system;
     this.#setup = setup;
     this.#directory = directory;
     this.cluster = cluster;
@@ -94,7 +99,7 @@ export class Testbed {
     };
     const publisher = await startRemote<LoadPublisher>(new URL('./publisher.js', import.meta.url), generatorSetup);
     const readers = await startRemote<Readers>(new URL('./readers.js', import.meta.url), generatorSetup);
-    return new Testbed(setup, directory, cluster, [publisher, readers]);
+    return new Testbed(system, setup, directory, cluster, [publisher, readers]);
   }
 
   get publisher(): Remote<LoadPublisher> {
@@ -122,6 +127,7 @@ export class Testbed {
       ...(await this.readers.mark()),
       nodesMs: nodes.map((node) => cpuMsOf(pidsOf(node))),
       brokerMs: broker === undefined ? 0 : cpuMsOf(pidsOf(broker)),
+      writes: writesOf(this.#servers.flatMap(pidsOf)),
       generatorMs: cpuMsOf([process.pid, ...this.#processes.map(({ pid }) => pid)]),
       machineMs: machineBusyMs(),
     };
@@ -142,6 +148,7 @@ export class Testbed {
       perSecond: delivered / seconds,
       serverMs,
       serverMicros: microsPerDelivery(serverMs),
+      serverWrites: (to.writes - from.writes) / delivered,
       brokerMicros: microsPerDelivery(brokerMs),
       generatorMicros: microsPerDelivery(generatorMs),
       nodeCoresMax: Math.max(...nodeCores),

@@ -1,7 +1,9 @@
 /** All workloads, in the order in which they run and appear in the report. */
 import { away } from './away.js';
+import { cold } from './cold.js';
 import { crash } from './crash.js';
 import { fanout } from './fanout.js';
+import { flat } from './flat.js';
 import { growth } from './growth.js';
 import { history } from './history.js';
 import { idle } from './idle.js';
@@ -14,6 +16,7 @@ import type { Workload } from './workload.js';
 export const WORKLOADS: readonly Workload[] = [
   unicast,
   latency,
+  cold,
   fanout,
   requests,
   idle,
@@ -21,5 +24,6 @@ export const WORKLOADS: readonly Workload[] = [
   crash,
   history,
   growth,
+  flat,
   workers,
 ];

@@ -9,6 +9,8 @@ import { BatchWriter } from './writer.js';
 
 const FRAME_MESSAGES_MAX = 256;
 const RETRY_DELAY_MS = 50;
+/** A channel may be published at several nodes, one after the other, so each connection has publisher names of its own. */
+let connections = 0;
 
 interface Message {
   readonly id: number;
@@ -34,6 +36,7 @@ export class HalodPublisher implements PublisherWire {
   /** Callbacks of the load generator, and the channels. */
   readonly #link: PublisherLink;
   readonly #keeps: boolean;
+  readonly #name = `bench${connections++}-`;
   readonly #socket: LeanWebSocket;
   readonly #batch = new BatchWriter();
   /** The messages of each `publish` frame without an answer, by the frame's `ref`. */
@@ -88,7 +91,7 @@ export class HalodPublisher implements PublisherWire {
     message.seq ||= ++this.#sequences[channel]!;
     // user `u7` reads its own channel, `@u7`
     const name = `${this.#link.kind === 'own' ? '@' : ''}${this.#link.channels[channel]}`;
-    const publisher = `benchmark${this.#sessions[channel]}`;
+    const publisher = `${this.#name}${this.#sessions[channel]}`;
     this.#batch.addText(this.#messages.length === 0 ? `{"type":"publish","ref":${this.#ref},"messages":[` : ',');
     const options = this.#keeps ? `"publisher":"${publisher}","seq":${message.seq}` : '"keep":false';
     this.#batch.addMessage(`{"channel":"${name}",${options},"data":`, data, '}');
