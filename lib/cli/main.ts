@@ -6,7 +6,7 @@
 import { createRequire } from 'node:module';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import type { OptionSpec } from '../config/kinds.js';
-import { OPTION_GROUPS, OPTIONS } from '../config/options.js';
+import { OPTION_GROUPS } from '../config/options.js';
 import { formatBytes, formatDuration } from '../config/values.js';
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
@@ -54,7 +54,10 @@ const start = program
   .description('start a node')
   .summary('start a node (the default command)')
   .allowExcessArguments(true);
-for (const spec of OPTIONS) addNodeOption(start, spec);
+for (const [heading, specs] of Object.entries(OPTION_GROUPS)) {
+  start.optionsGroup(`${heading}:`);
+  for (const spec of specs) addNodeOption(start, spec);
+}
 start
   .optionsGroup('This command:')
   .option('--config <FILE>', 'read options from a JSON file: {"port": 7401, "seed": ["10.0.0.5"]}')
@@ -349,7 +352,6 @@ async function prepare(command: Command): Promise<void> {
 }
 
 function addNodeOption(command: Command, spec: OptionSpec): void {
-  command.optionsGroup(`${OPTION_GROUPS[spec.group]}:`);
   if (spec.kind.type === 'flag') {
     command.option(
       spec.default === true ? `--no-${spec.name}` : `--${spec.name}`,

@@ -20,8 +20,6 @@ export type OptionKind =
   /** An object, or its JSON, with options for each channel pattern, see channel-rules.ts. */
   | { readonly type: 'channels' };
 
-export type OptionGroup = 'address' | 'cluster' | 'delivery' | 'security' | 'limits' | 'operation';
-
 export interface OptionSpec<K extends string = string, V = unknown> {
   /** As in `createNode`. */
   readonly key: K;
@@ -33,7 +31,6 @@ export interface OptionSpec<K extends string = string, V = unknown> {
   readonly default: V;
   /** Nodes with different values refuse each other. */
   readonly clusterWide?: boolean;
-  readonly group: OptionGroup;
   readonly help: string;
 }
 
@@ -50,6 +47,13 @@ export const duration = (minMs: number, maxMs: number): OptionKind => ({ type: '
 export const flag: OptionKind = { type: 'flag' };
 export const secrets: OptionKind = { type: 'secrets' };
 
-export function option<K extends string, const V>(key: K, spec: Omit<OptionSpec<K, V>, 'key'>): OptionSpec<K, V> {
-  return { key, ...spec };
+const PLACEHOLDERS: Partial<Record<OptionKind['type'], string>> = { integer: 'N', bytes: 'SIZE', duration: 'TIME' };
+
+/** Unless they are given, the name follows from the key (`historyAgeMs` is `history-age`), and the placeholder from the kind. */
+export function option<K extends string, const V>(
+  key: K,
+  spec: Omit<OptionSpec<K, V>, 'key' | 'name' | 'placeholder'> & Partial<Pick<OptionSpec, 'name' | 'placeholder'>>,
+): OptionSpec<K, V> {
+  const name = key.replace(/Ms$/, '').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  return { key, name, placeholder: PLACEHOLDERS[spec.kind.type] ?? '', ...spec };
 }

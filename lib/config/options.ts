@@ -5,20 +5,7 @@
  */
 import { LIMITS } from '../wire/limits.js';
 import { HISTORY_OPTIONS } from './history-options.js';
-import {
-  DAY,
-  duration,
-  flag,
-  integer,
-  KiB,
-  MiB,
-  type OptionGroup,
-  type OptionSpec,
-  option,
-  SECOND,
-  secrets,
-  text,
-} from './kinds.js';
+import { DAY, duration, flag, integer, KiB, MiB, type OptionSpec, option, SECOND, secrets, text } from './kinds.js';
 import { LIMIT_OPTIONS } from './limit-options.js';
 import { SECURITY_OPTIONS } from './security-options.js';
 import type { SourceOptions } from './source.js';
@@ -195,78 +182,62 @@ export type GivenOptions = Partial<AllOptions> & {
 /** An option whose default has the type of its field in `NodeOptions`. */
 type NodeOptionSpec = { [K in keyof NodeOptions]: OptionSpec<K, NodeOptions[K]> }[keyof NodeOptions];
 
-export const OPTIONS: readonly NodeOptionSpec[] = [
+const ADDRESS_OPTIONS = [
   option('host', {
-    name: 'host',
     placeholder: 'HOST',
     kind: text(255),
     default: '127.0.0.1',
-    group: 'address',
     help: 'address to listen on',
   }),
   option('port', {
-    name: 'port',
     placeholder: 'PORT',
     kind: integer(0, 65_535),
     default: 7400,
-    group: 'address',
     help: 'port for clients, apps and peers alike; 0 picks a free one',
   }),
   option('advertise', {
-    name: 'advertise',
     placeholder: 'URL',
     kind: text(2 * KiB),
     default: '',
-    group: 'address',
     help: 'the URL that clients and other nodes use for this node, if it differs from the address it listens on',
   }),
   option('adminPort', {
-    name: 'admin-port',
     placeholder: 'PORT',
     kind: integer(0, 65_535),
     default: null,
-    group: 'address',
     help: 'separate port for operators: metrics, console, drain, disconnect, kick and revoke are then served only there; 0 picks a free one',
   }),
   option('adminHost', {
-    name: 'admin-host',
     placeholder: 'HOST',
     kind: text(255),
     default: '127.0.0.1',
-    group: 'address',
     help: 'address on which the admin port listens',
   }),
   option('relay', {
-    name: 'relay',
-    placeholder: '',
     kind: flag,
     default: false,
-    group: 'address',
     help: 'serve clients of other nodes here instead of redirecting them; for nodes that share one public address',
   }),
+];
+
+const CLUSTER_OPTIONS = [
   option('seeds', {
     name: 'seed',
     placeholder: 'ADDR',
     kind: { type: 'list', itemsMax: 64 },
     default: [],
-    group: 'cluster',
     help: 'any live node of the cluster, as host, host:port or URL; repeatable',
   }),
   option('bootstrap', {
-    name: 'bootstrap',
-    placeholder: '',
     kind: flag,
     default: false,
-    group: 'cluster',
     help: 'start alone if no seed and no member of the former cluster can be reached; without it the node waits for them',
   }),
   option('cluster', {
-    name: 'cluster',
     placeholder: 'NAME',
     kind: text(LIMITS.clusterNameBytesMax),
     default: 'default',
     clusterWide: true,
-    group: 'cluster',
     help: 'name of the cluster; nodes of other clusters are refused',
   }),
   /**
@@ -276,162 +247,117 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
    * docs/design/costs.md).
    */
   option('slots', {
-    name: 'slots',
-    placeholder: 'N',
     kind: { type: 'integer', min: 16, max: 65_536, powerOfTwo: true },
     default: 16_384,
     clusterWide: true,
-    group: 'cluster',
     help: 'number of hash buckets for channels, a power of two',
   }),
   option('weight', {
-    name: 'weight',
-    placeholder: 'N',
     kind: integer(1, 1_000),
     default: 1,
-    group: 'cluster',
     help: 'share of the slots relative to other nodes, limited to eight times the median weight',
   }),
   option('zone', {
-    name: 'zone',
     placeholder: 'NAME',
     kind: text(LIMITS.zoneBytesMax),
     default: '',
-    group: 'cluster',
     help: 'location of this node, such as a data centre; copies of a slot are placed in different zones if possible',
   }),
   option('preset', {
-    name: 'preset',
     placeholder: 'NAME',
     kind: { type: 'choice', choices: ['local', 'lan', 'wan'] },
     default: 'lan',
-    group: 'cluster',
     help: 'timing of failure detection, for one machine, one network or several sites',
   }),
+];
+
+const DELIVERY_OPTIONS = [
   option('copies', {
-    name: 'copies',
-    placeholder: 'N',
     kind: integer(1, 8),
     default: 3,
     clusterWide: true,
-    group: 'delivery',
     help: 'number of nodes that store each slot',
   }),
   option('acks', {
-    name: 'acks',
     placeholder: 'K',
     kind: integer(1, 8),
     default: 2,
     clusterWide: true,
-    group: 'delivery',
     help: 'number of copies that must be stored before a publish is acknowledged; the others follow within 20 ms',
   }),
   option('whenShort', {
-    name: 'when-short',
     placeholder: 'POLICY',
     kind: { type: 'choice', choices: ['auto', 'accept', 'refuse'] },
     default: 'auto',
-    group: 'delivery',
     help: 'whether to accept or refuse publishes while fewer than --acks nodes are up; auto accepts them in clusters of one or two',
   }),
   ...HISTORY_OPTIONS,
   option('sources', {
-    name: 'sources',
     placeholder: 'JSON',
     kind: { type: 'sources' },
     default: [],
-    group: 'delivery',
     help: 'PostgreSQL tables, Redis streams and Kafka topics whose entries become messages; set it on all nodes',
   }),
-  ...SECURITY_OPTIONS,
-  ...LIMIT_OPTIONS,
+];
+
+const OPERATION_OPTIONS = [
   option('idleTimeoutMs', {
-    name: 'idle-timeout',
-    placeholder: 'TIME',
     kind: duration(SECOND, DAY),
     // Caddy keeps idle connections for 120 s, Traefik for 90 s, and nginx and AWS's load balancer for 60 s
     default: 125 * SECOND,
-    group: 'operation',
     help: 'how long an HTTP connection stays open between requests; it must be longer than at a load balancer in front',
   }),
   option('drainTimeoutMs', {
-    name: 'drain-timeout',
-    placeholder: 'TIME',
     kind: duration(0, DAY),
     default: 60 * SECOND,
-    group: 'operation',
     help: 'how long a leaving node may take to hand over its slots and move its clients',
   }),
   option('moveRate', {
-    name: 'move-rate',
-    placeholder: 'N',
     kind: integer(1, 100_000),
     default: 2_000,
-    group: 'operation',
     help: 'the most clients a second that other nodes move to this node',
   }),
   option('targetClients', {
-    name: 'target-clients',
-    placeholder: 'N',
     kind: integer(1, LIMITS.connectionsMax),
     default: 10_000,
-    group: 'operation',
     help: 'clients that a node should serve at most; if the average is higher, the cluster asks for another node',
   }),
   option('targetCpu', {
-    name: 'target-cpu',
     placeholder: 'PERCENT',
     kind: integer(1, 100),
     default: 60,
-    group: 'operation',
     help: 'CPU load that a node should have at most, in percent of one core; if the average is higher, the cluster asks for another node',
   }),
   option('targetTraffic', {
-    name: 'target-traffic',
-    placeholder: 'SIZE',
     kind: { type: 'bytes', min: KiB, max: 64 * 1_024 * MiB },
     default: 64 * MiB,
-    group: 'operation',
     help: 'bytes a second that a node should send at most; if the average is higher, the cluster asks for another node',
   }),
   option('eventsUrl', {
-    name: 'events-url',
     placeholder: 'URL',
     kind: text(4 * KiB),
     default: '',
-    group: 'operation',
     help: 'send signed requests to this address when users connect, join and leave; set it on all nodes',
   }),
   option('eventsSecret', {
-    name: 'events-secret',
     placeholder: 'S',
     kind: secrets,
     default: [],
-    group: 'operation',
     help: 'signs the requests to --events-url as described at standardwebhooks.com; repeatable, to replace it without downtime',
   }),
   option('workers', {
-    name: 'workers',
-    placeholder: 'N',
     kind: integer(1, 64),
     default: 1,
-    group: 'operation',
     help: 'nodes to run on this host behind one shared port, each a process with its own port',
   }),
   option('console', {
-    name: 'console',
-    placeholder: '',
     kind: flag,
     default: true,
-    group: 'operation',
     help: 'serve the web console at /console',
   }),
   option('centrifugo', {
-    name: 'centrifugo',
-    placeholder: '',
     kind: flag,
     default: false,
-    group: 'operation',
     help: "serve Centrifugo's clients at /connection/websocket, and its server API at /api",
   }),
   option('sockets', {
@@ -439,27 +365,27 @@ export const OPTIONS: readonly NodeOptionSpec[] = [
     placeholder: 'NAME=HOST:PORT',
     kind: { type: 'list', itemsMax: 64 },
     default: [],
-    group: 'operation',
     help: 'clients may open a byte stream to this address, such as a message broker, at /v1/socket/NAME; over TLS: NAME=tls://HOST:PORT, with ?ca=FILE for a private authority; repeatable',
   }),
   option('assets', {
-    name: 'assets',
     placeholder: 'DIR',
     kind: text(4 * KiB),
     default: '',
-    group: 'operation',
     help: 'serve the files in this directory to browsers, such as a page that uses the cluster',
   }),
 ];
 
-export const OPTION_GROUPS: Readonly<Record<OptionGroup, string>> = {
-  address: 'Address',
-  cluster: 'Cluster',
-  delivery: 'Delivery',
-  security: 'Security',
-  limits: 'Limits',
-  operation: 'Operation',
+/** By their heading in the help. */
+export const OPTION_GROUPS: Readonly<Record<string, readonly NodeOptionSpec[]>> = {
+  Address: ADDRESS_OPTIONS,
+  Cluster: CLUSTER_OPTIONS,
+  Delivery: DELIVERY_OPTIONS,
+  Security: SECURITY_OPTIONS,
+  Limits: LIMIT_OPTIONS,
+  Operation: OPERATION_OPTIONS,
 };
+
+export const OPTIONS: readonly NodeOptionSpec[] = Object.values(OPTION_GROUPS).flat();
 
 export const DEFAULTS = Object.freeze(
   Object.fromEntries(OPTIONS.map((spec) => [spec.key, spec.default])),

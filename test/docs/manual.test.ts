@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import test from 'ava';
-import { OPTIONS } from '../../lib/config/options.js';
+import { OPTION_GROUPS } from '../../lib/config/options.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { createNode } from '../../lib/index.js';
 import { ROOT } from '../architecture/sources.js';
@@ -18,7 +18,8 @@ test('the tables that repeat the code are up to date', async (t) => {
 });
 
 test('every group of options has its table', (t) => {
-  for (const { group } of OPTIONS) t.true(pages.get('docs/options.md')!.includes(`docs: options ${group} -->`), group);
+  for (const group of Object.keys(OPTION_GROUPS))
+    t.true(pages.get('docs/options.md')!.includes(`docs: options ${group} -->`), group);
 });
 
 test('the page on operations says how long a failed member keeps its place in the table', (t) => {

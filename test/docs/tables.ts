@@ -4,7 +4,7 @@
  */
 
 import type { OptionSpec } from '../../lib/config/kinds.js';
-import { OPTIONS } from '../../lib/config/options.js';
+import { OPTION_GROUPS } from '../../lib/config/options.js';
 import { formatBytes, formatDuration } from '../../lib/config/values.js';
 import { createNode } from '../../lib/index.js';
 import { ERROR_MEANINGS } from '../../lib/wire/error-meanings.js';
@@ -17,7 +17,7 @@ type Row = readonly string[];
 type Table = (old: readonly Row[], part: string) => Row[] | Promise<Row[]>;
 
 const TABLES: Readonly<Record<string, Table>> = {
-  options: (_, group) => OPTIONS.filter((spec) => spec.group === group).map(optionRow),
+  options: (_, group) => OPTION_GROUPS[group]!.map(optionRow),
   errors: () =>
     Object.entries(ERRORS).map(([name, { status, retry }]) => [
       code(name),
