@@ -10,18 +10,18 @@ import { pipeline } from 'node:stream/promises';
 import { isLive } from '../core/membership/types.js';
 import { headerOf, NewerFormatError, parseHeader } from '../node/store/header.js';
 import { frameOf, replaceHeader } from '../node/store/records.js';
-import { CommandError, EXIT } from './failure.js';
+import { CommandError } from './failure.js';
 import { formatCount, note, printJson, printLine } from './output.js';
 import { type CommonOptions, getCluster, nodeUrl, openStream } from './request.js';
 
-export async function runBackup(file: string, options: CommonOptions): Promise<number> {
+export async function runBackup(file: string, options: CommonOptions): Promise<void> {
   const { nodes, self } = await getCluster(options);
   // for the node that answered, use the address from the command line: its advertised one may not be reachable from here
   const urls = nodes.filter(isLive).map(({ id, url }) => (id === self ? nodeUrl(options.node) : url));
   if (file === '-') {
     const bytes = await writeHistory(urls, options, process.stdout, { end: false });
     note(`${formatCount(bytes)} bytes of ${formatCount(urls.length)} nodes`);
-    return EXIT.done;
+    return;
   }
   const unfinished = `${file}.unfinished`;
   try {
@@ -29,7 +29,6 @@ export async function runBackup(file: string, options: CommonOptions): Promise<n
     await rename(unfinished, file);
     if (options.json) printJson({ file, bytes, nodes: urls.length });
     else printLine(`${file} holds the history of ${formatCount(urls.length)} nodes, ${formatCount(bytes)} bytes`);
-    return EXIT.done;
   } finally {
     await rm(unfinished, { force: true });
   }

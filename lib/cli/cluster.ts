@@ -20,7 +20,7 @@ interface Limits {
   readonly max: number;
 }
 
-export async function runCluster(count: number | undefined, options: ClusterOptions): Promise<number> {
+export async function runCluster(count: number | undefined, options: ClusterOptions): Promise<void> {
   const json = options['json'] === true;
   const limits = limitsOf(options);
   const nodes = new LocalNodes(options);
@@ -36,7 +36,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
   if (!json && !shutdown.hasBegun) printWelcome(nodes.processes, limits);
   if (limits !== null && !shutdown.hasBegun) await followLoad(nodes, limits, shutdown, json);
   const exits = await Promise.all(nodes.processes.map((node) => node.exited));
-  if (shutdown.hasBegun || exits.every((exit) => exit === EXIT.done)) return EXIT.done;
+  if (shutdown.hasBegun || exits.every((exit) => exit === EXIT.done)) return;
   throw new CommandError('node-failed', 'some nodes failed or were killed');
 }
 

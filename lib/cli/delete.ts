@@ -1,14 +1,12 @@
 /** `halod delete`: deletes one message of a channel, or its whole history. */
 import { checkArgument } from './arguments.js';
-import { EXIT } from './failure.js';
 import { escaped, printJson, printLine } from './output.js';
 import { type CommonOptions, call, pathOf } from './request.js';
 
-export async function runDelete(channel: string, id: string | undefined, options: CommonOptions): Promise<number> {
+export async function runDelete(channel: string, id: string | undefined, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
   if (id !== undefined) checkArgument('id', id);
   const answer = await call<object>(options, pathOf('history', channel, id), undefined, 'DELETE');
   if (options.json) printJson(answer);
   else printLine(`${id === undefined ? 'the history' : `message ${escaped(id)}`} of ${escaped(channel)} is deleted`);
-  return EXIT.done;
 }

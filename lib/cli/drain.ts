@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
-import { CommandError, EXIT } from './failure.js';
+import { CommandError } from './failure.js';
 import { colour, countOf, note, printJson, printLine } from './output.js';
 import {
   type ClusterAnswer,
@@ -22,7 +22,7 @@ interface Drain {
   readonly freed?: Promise<unknown>;
 }
 
-export async function runDrain(options: CommonOptions & { readonly wait: boolean }): Promise<number> {
+export async function runDrain(options: CommonOptions & { readonly wait: boolean }): Promise<void> {
   const clusterBefore = await getCluster(options);
   // several nodes may share the address, so only the answer says which of them leaves
   const { id, freed } = options.wait ? await drainAndWait(options) : await call<Drain>(options, '/v1/drain', {});
@@ -30,7 +30,7 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   if (!options.wait) {
     if (options.json) printJson({ event: 'draining', id, url });
     else printLine(`${url} is draining`);
-    return EXIT.done;
+    return;
   }
   const nodeBefore = findNode(clusterBefore, id);
   const plan = clusterBefore.nodes.some((node) => node.id !== id && ['alive', 'suspect'].includes(node.state))
@@ -59,7 +59,6 @@ export async function runDrain(options: CommonOptions & { readonly wait: boolean
   await freed;
   if (options.json) printJson({ event: 'left', id, url });
   else printLine(`${colour('green', 'done')} ${url} has left`);
-  return EXIT.done;
 }
 
 /** With this header a node ends its answer only when it has stopped. Older releases end it at once. */

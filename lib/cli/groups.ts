@@ -1,14 +1,12 @@
 /** `halod groups`: the groups of workers, and how far behind each is. */
 import type { GroupInfo } from '../wire/groups.js';
-import { EXIT } from './failure.js';
 import { escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
-export async function runGroups(options: CommonOptions): Promise<number> {
+export async function runGroups(options: CommonOptions): Promise<void> {
   const groups = await getGroups(options);
   if (options.json) printJson({ groups });
   else for (const line of groups.length === 0 ? ['there are no groups'] : formatGroups(groups)) printLine(line);
-  return EXIT.done;
 }
 
 export async function getGroups(options: CommonOptions): Promise<GroupInfo[]> {

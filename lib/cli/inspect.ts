@@ -13,7 +13,7 @@ import {
 } from '../wire/inspection.js';
 import { formatAge, formatSize } from '../wire/units.js';
 import { checkArgument } from './arguments.js';
-import { CommandError, EXIT, UsageError } from './failure.js';
+import { CommandError, UsageError } from './failure.js';
 import { exactJson, parseWithLongNumbers } from './long-numbers.js';
 import { colour, countOf, escaped, formatCount, formatTable, note, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
@@ -30,7 +30,7 @@ const MESSAGES_SHOWN = 10;
 const KEYS_SHOWN = 20;
 const DATA_LENGTH_MAX = 100;
 
-export async function runChannels(channel: string | undefined, flags: ListFlags): Promise<number> {
+export async function runChannels(channel: string | undefined, flags: ListFlags): Promise<void> {
   if (channel !== undefined) return showChannel(channel, flags);
   return show(await get<ChannelList>(flags, 'channels', listQuery(flags, CHANNEL_SORTS)), flags, (list) => {
     const rows = list.channels.map(({ channel, readers, rate, messages, bytes, keys }) => {
@@ -41,7 +41,7 @@ export async function runChannels(channel: string | undefined, flags: ListFlags)
   });
 }
 
-async function showChannel(channel: string, flags: ListFlags): Promise<number> {
+async function showChannel(channel: string, flags: ListFlags): Promise<void> {
   checkArgument('channel', channel);
   const info = await get<ChannelInfo>(flags, 'channels/', { channel });
   // these two wait for the owner; while it does not answer the counts are 0, and the rest is shown without them
@@ -81,7 +81,7 @@ async function showChannel(channel: string, flags: ListFlags): Promise<number> {
   });
 }
 
-export async function runUsers(user: string | undefined, flags: ListFlags): Promise<number> {
+export async function runUsers(user: string | undefined, flags: ListFlags): Promise<void> {
   if (user !== undefined) return showUser(user, flags);
   return show(await get<UserList>(flags, 'users', listQuery(flags, USER_SORTS)), flags, (list) => {
     const rows = list.users.map(({ user, connections, backlog }) => [
@@ -99,7 +99,7 @@ export async function runUsers(user: string | undefined, flags: ListFlags): Prom
   });
 }
 
-async function showUser(user: string, flags: ListFlags): Promise<number> {
+async function showUser(user: string, flags: ListFlags): Promise<void> {
   checkArgument('user', user);
   return show(await get<UserInfo>(flags, 'users/', { user }), flags, ({ connections, refusals, gaps, disconnects }) => {
     const rows = connections.map(({ node, transport, ageMs, backlog, channels }) => {
@@ -112,7 +112,7 @@ async function showUser(user: string, flags: ListFlags): Promise<number> {
   });
 }
 
-export async function runWhy(user: string, channel: string, flags: CommonOptions): Promise<number> {
+export async function runWhy(user: string, channel: string, flags: CommonOptions): Promise<void> {
   checkArgument('user', user);
   checkArgument('channel', channel);
   return show(await get<Explanation>(flags, 'why', { user, channel }), flags, ({ message }) =>
@@ -139,14 +139,13 @@ async function get<T>(
   }
 }
 
-function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: (answer: T) => void): number {
+function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: (answer: T) => void): void {
   if (json) printLine(escaped(exactJson(answer)));
   else print(answer);
   for (const { node, why } of answer.missing) {
     const reason = why === 'silent' ? 'has not answered' : 'runs an earlier release';
     note(colour('yellow', `incomplete: node ${escaped(node)} ${reason}`, process.stderr));
   }
-  return EXIT.done;
 }
 
 /** A title that begins with `>` is aligned to the right. Prints nothing without rows. */

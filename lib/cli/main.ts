@@ -11,10 +11,7 @@ import { formatBytes, formatDuration } from '../config/values.js';
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
-import type { ListFlags } from './inspect.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
-import type { PublishFlags } from './publish.js';
-import type { CommonOptions } from './request.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
 
@@ -26,6 +23,8 @@ const OTHER_WAYS = new Map([
   ['sub', 'did you mean subscribe?'],
   ['stop', 'did you mean drain?'],
 ]);
+
+const prepare = lazy('prepareOptions', () => import('./prepare.js'));
 
 const program = new Command('halod')
   .description('Real-time messages to browsers, from nodes that find each other by gossip.')
@@ -80,7 +79,7 @@ SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a secon
     process.exitCode = await runStart(givenFlags(command), options['config'] as string | undefined);
   });
 
-const cluster = program
+program
   .command('cluster')
   .description('start several nodes on this machine, each in its own process, for development')
   .argument('[N]', 'number of nodes (default: 3)', parseLocalNodes)
@@ -95,11 +94,8 @@ const cluster = program
   .option('--target-clients <N>', 'clients that a node should serve at most')
   .option('--target-cpu <PERCENT>', 'percent of a processor core that a node should use at most')
   .option('--json', 'print one JSON object per line')
-  .addHelpText('after', '\nCtrl-C stops all of them. Set other options of halod start in the environment.');
-cluster.action(async (nodes: number | undefined, options: Record<string, string | number | true>) => {
-  const { runCluster } = await import('./cluster.js');
-  process.exitCode = await runCluster(nodes, options);
-});
+  .addHelpText('after', '\nCtrl-C stops all of them. Set other options of halod start in the environment.')
+  .action(lazy('runCluster', () => import('./cluster.js')));
 
 withCommonOptions(program.command('publish'))
   .description('publish one message to a channel and wait until it is stored')
@@ -112,10 +108,7 @@ withCommonOptions(program.command('publish'))
   .option('--if-absent', 'with --key: fail if the key has a value')
   .option('--replaces <ID>', 'edit the message with this id')
   .option('--as <USER>', 'the user that readers see as the sender')
-  .action(async (channel: string, data: string, options: PublishFlags) => {
-    const { runPublish } = await import('./publish.js');
-    process.exitCode = await runPublish(channel, data, options);
-  });
+  .action(lazy('runPublish', () => import('./publish.js')));
 
 withCommonOptions(program.command('subscribe'))
   .description('print the messages of channels as they arrive, until the channels end or Ctrl-C')
@@ -125,88 +118,53 @@ withCommonOptions(program.command('subscribe'))
   .option('--last <N>', 'begin with this many of the newest messages', parseCount)
   .option('--user <USER>', 'connect as this user, and also read the channel @USER')
   .option('--count <N>', 'stop after this many messages', parseCount)
-  .action(
-    async (
-      channels: string[],
-      options: CommonOptions & { after: string; last?: number; user?: string; count?: number },
-    ) => {
-      const { runSubscribe } = await import('./subscribe.js');
-      process.exitCode = await runSubscribe(channels, options);
-    },
-  );
+  .action(lazy('runSubscribe', () => import('./subscribe.js')));
 
 withCommonOptions(program.command('delete'))
   .description('delete a message of a channel, or all of them')
   .argument('<CHANNEL>', 'the channel')
   .argument('[ID]', 'the id of the message; without it the whole history is deleted')
-  .action(async (channel: string, id: string | undefined, options: CommonOptions) => {
-    const { runDelete } = await import('./delete.js');
-    process.exitCode = await runDelete(channel, id, options);
-  });
+  .action(lazy('runDelete', () => import('./delete.js')));
 
 withCommonOptions(program.command('status'))
   .description('show the nodes of a cluster and how the slots are spread over them')
-  .action(async (options: CommonOptions) => {
-    const { runStatus } = await import('./status.js');
-    process.exitCode = await runStatus(options);
-  });
+  .action(lazy('runStatus', () => import('./status.js')));
 
 withCommonOptions(program.command('state'))
   .description('show the value of each key of a channel')
   .argument('<CHANNEL>', 'the channel')
-  .action(async (channel: string, options: CommonOptions) => {
-    const { runState } = await import('./state.js');
-    process.exitCode = await runState(channel, options);
-  });
+  .action(lazy('runState', () => import('./state.js')));
 
 withListOptions(program.command('channels'), 'rate, readers, bytes or keys')
   .description('list the channels of the cluster, or show one with its readers, state and messages')
   .argument('[CHANNEL]', 'the channel to show')
-  .action(async (channel: string | undefined, options: ListFlags) => {
-    const { runChannels } = await import('./inspect.js');
-    process.exitCode = await runChannels(channel, options);
-  });
+  .action(lazy('runChannels', () => import('./inspect.js')));
 
 withListOptions(program.command('users'), 'connections or backlog')
   .description('list the connected users, or show one with connections, refusals, gaps and disconnects')
   .argument('[USER]', 'the user to show')
-  .action(async (user: string | undefined, options: ListFlags) => {
-    const { runUsers } = await import('./inspect.js');
-    process.exitCode = await runUsers(user, options);
-  });
+  .action(lazy('runUsers', () => import('./inspect.js')));
 
 withCommonOptions(program.command('groups'))
   .description('list the groups of workers, with the messages that each has not acknowledged')
-  .action(async (options: CommonOptions) => {
-    const { runGroups } = await import('./groups.js');
-    process.exitCode = await runGroups(options);
-  });
+  .action(lazy('runGroups', () => import('./groups.js')));
 
 withCommonOptions(program.command('why'))
   .description('say why a user does or does not get the messages of a channel')
   .argument('<USER>', 'the user')
   .argument('<CHANNEL>', 'the channel')
-  .action(async (user: string, channel: string, options: CommonOptions) => {
-    const { runWhy } = await import('./inspect.js');
-    process.exitCode = await runWhy(user, channel, options);
-  });
+  .action(lazy('runWhy', () => import('./inspect.js')));
 
 withCommonOptions(program.command('locate'))
   .description('show the slot of a channel, its owner and its copies')
   .argument('<CHANNEL>', 'the channel; @alice shows where user alice is served')
-  .action(async (channel: string, options: CommonOptions) => {
-    const { runLocate } = await import('./locate.js');
-    process.exitCode = await runLocate(channel, options);
-  });
+  .action(lazy('runLocate', () => import('./locate.js')));
 
 withCommonOptions(program.command('trace'))
   .description('follow a message through the cluster: how long it took to store, and to deliver at each node')
   .argument('<CHANNEL>', 'the channel; the next message in it is followed')
   .argument('[DATA]', 'publish this and follow it; readers of the channel get it too')
-  .action(async (channel: string, data: string | undefined, options: CommonOptions) => {
-    const { runTrace } = await import('./trace.js');
-    process.exitCode = await runTrace(channel, data, options);
-  });
+  .action(lazy('runTrace', () => import('./trace.js')));
 
 withCommonOptions(program.command('plan'))
   .description('show what a change of the cluster would move, without changing anything')
@@ -218,26 +176,17 @@ withCommonOptions(program.command('plan'))
     [],
   )
   .option('--weight <ID=N>', 'simulate another weight for this node; repeatable', collect, [])
-  .action(async (options: CommonOptions & { add?: number; remove: string[]; weight: string[] }) => {
-    const { runPlan } = await import('./plan.js');
-    process.exitCode = await runPlan(options);
-  });
+  .action(lazy('runPlan', () => import('./plan.js')));
 
 withCommonOptions(program.command('drain'), 'the node that is to leave')
   .description('ask a node to hand over its slots, move its clients and exit')
   .option('--no-wait', 'do not wait until the node is gone')
-  .action(async (options: CommonOptions & { wait: boolean }) => {
-    const { runDrain } = await import('./drain.js');
-    process.exitCode = await runDrain(options);
-  });
+  .action(lazy('runDrain', () => import('./drain.js')));
 
 withCommonOptions(program.command('backup'))
   .description('write the history of all nodes to a file')
   .argument('<FILE>', 'the file; - is standard output')
-  .action(async (file: string, options: CommonOptions) => {
-    const { runBackup } = await import('./backup.js');
-    process.exitCode = await runBackup(file, options);
-  });
+  .action(lazy('runBackup', () => import('./backup.js')));
 
 program
   .command('restore')
@@ -245,38 +194,26 @@ program
   .argument('<FILE>', 'a file written by halod backup')
   .requiredOption('--data <DIR>', 'the --data of the node')
   .option('--json', 'print one JSON object')
-  .action(async (file: string, options: { data: string; json?: true }) => {
-    const { runRestore } = await import('./restore.js');
-    process.exitCode = await runRestore(file, options);
-  });
+  .action(lazy('runRestore', () => import('./restore.js')));
 
 withCommonOptions(program.command('disconnect'))
   .description('end all connections of a user, on all nodes; the user may connect again')
   .argument('<USER>', 'the user')
-  .action(async (user: string, options: CommonOptions) => {
-    const { runDisconnect } = await import('./revoke.js');
-    process.exitCode = await runDisconnect(user, options);
-  });
+  .action(lazy('runDisconnect', () => import('./revoke.js')));
 
 withCommonOptions(program.command('kick'))
   .description("end a user's access to a channel: tokens issued until now no longer allow it")
   .argument('<USER>', 'the user')
   .argument('<CHANNEL>', 'the channel')
   .option('--for <TIME>', 'ban the user for this long, even with a newer token; 0 lifts an earlier ban')
-  .action(async (user: string, channel: string, options: CommonOptions & { for?: string }) => {
-    const { runKick } = await import('./revoke.js');
-    process.exitCode = await runKick(user, channel, options);
-  });
+  .action(lazy('runKick', () => import('./revoke.js')));
 
 withCommonOptions(program.command('revoke'))
   .description('make tokens invalid before they expire, and end the connections that use them')
   .option('--user <USER>', 'tokens of this user that were issued until now')
   .option('--id <ID>', 'the token with this id (jti)')
   .option('--before <TIME>', 'tokens that were issued until this time: 2026-12-31T12:00Z, or seconds since 1970')
-  .action(async (options: CommonOptions & { user?: string; id?: string; before?: string }) => {
-    const { runRevoke } = await import('./revoke.js');
-    process.exitCode = await runRevoke(options);
-  });
+  .action(lazy('runRevoke', () => import('./revoke.js')));
 
 program
   .command('token')
@@ -300,18 +237,12 @@ program
     'after',
     '\nWithout --sub and --pub the token allows all channels except those of other users, such as @alice, and of apps, such as #jobs.',
   )
-  .action(async (options: Record<string, unknown>) => {
-    const { runToken } = await import('./token.js');
-    process.exitCode = await runToken(options as never);
-  });
+  .action(lazy('runToken', () => import('./token.js')));
 
 withCommonOptions(program.command('top'))
   .description('watch a cluster: nodes, slots, clients and rates, refreshed every second')
   .option('--interval <TIME>', 'how often to refresh', '1s')
-  .action(async (options: CommonOptions & { interval: string }) => {
-    const { runTop } = await import('./top.js');
-    process.exitCode = await runTop(options);
-  });
+  .action(lazy('runTop', () => import('./top.js')));
 
 program
   .command('help')
@@ -322,6 +253,11 @@ program
     if (found === undefined) throw unknownCommand(word!);
     found.help();
   });
+
+/** An action that loads the module of a command, and calls its function with the arguments and then the options. */
+function lazy<Name extends string>(name: Name, load: () => Promise<Record<Name, (...args: never[]) => Promise<void>>>) {
+  return async (...args: unknown[]): Promise<void> => (await load())[name](...(args as never[]));
+}
 
 function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster'): Command {
   return command
@@ -344,11 +280,6 @@ function withListOptions(command: Command, figures: string): Command {
     .option('--sort <FIGURE>', `list the highest first: ${figures}; by default the order is by name`)
     .option('--limit <N>', 'list this many (100), at most 1000', parseCount)
     .option('--after <NAME>', 'list the next page: the names after this one');
-}
-
-async function prepare(command: Command): Promise<void> {
-  const { prepareOptions } = await import('./prepare.js');
-  await prepareOptions(command);
 }
 
 function addNodeOption(command: Command, spec: OptionSpec): void {

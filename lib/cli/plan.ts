@@ -8,7 +8,7 @@ import { isLive } from '../core/membership/types.js';
 import { type ChangePlan, type PlannedChange, planChange } from '../core/table/plan.js';
 import type { TableMember } from '../core/table/types.js';
 import { LIMITS } from '../wire/limits.js';
-import { EXIT, UsageError } from './failure.js';
+import { UsageError } from './failure.js';
 import { colour, countOf, escaped, formatCount, formatTable, printJson, printLine } from './output.js';
 import { type ClusterAnswer, type ClusterNode, type CommonOptions, getCluster, nodeUrl } from './request.js';
 
@@ -33,7 +33,7 @@ interface MoveForecast {
   readonly moveRate: number;
 }
 
-export async function runPlan(options: PlanOptions): Promise<number> {
+export async function runPlan(options: PlanOptions): Promise<void> {
   if (options.add === undefined && options.remove.length === 0 && options.weight.length === 0)
     throw new UsageError('plan needs at least one change: --add N, --remove ID or --weight ID=N');
   const cluster = await getCluster(options);
@@ -44,7 +44,6 @@ export async function runPlan(options: PlanOptions): Promise<number> {
   const moves = forecastOf(plan, cluster, await fetchFigures(cluster, options));
   if (options.json) printJson(asJson(plan, moves, changes));
   else for (const line of formatPlan(plan, moves, changes, cluster)) printLine(line);
-  return EXIT.done;
 }
 
 /** Asks each live node for its own figures. If it does not answer, those of the node that was asked first are used. */

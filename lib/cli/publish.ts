@@ -32,7 +32,7 @@ const TRIES_MAX = 5;
 const BATCH_LINES_MAX = 200;
 const BATCH_CHARACTERS_MAX = LIMITS.jsonValuesMax;
 
-export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<number> {
+export async function runPublish(channel: string, data: string, options: PublishFlags): Promise<void> {
   checkArgument('channel', channel);
   if (options.id !== undefined) checkArgument('id', options.id, '--id');
   if (options.as !== undefined) checkArgument('user', options.as, '--as');
@@ -45,7 +45,6 @@ export async function runPublish(channel: string, data: string, options: Publish
     printLine(
       `${colour('green', 'stored')} on ${countOf(published.copies, 'node')}, id ${escaped(published.id)}, position ${published.position}`,
     );
-  return EXIT.done;
 }
 
 /** A message as JSON. Data that is JSON is passed on as text, so that its numbers keep all their digits. */
@@ -82,7 +81,7 @@ async function postWithRetries<T>(body: string, options: PublishFlags): Promise<
   }
 }
 
-async function publishLines(channel: string, options: PublishFlags): Promise<number> {
+async function publishLines(channel: string, options: PublishFlags): Promise<void> {
   if (options.id !== undefined) throw new UsageError('--id is for one message and cannot be used with standard input');
   const { end, ...dataOptions } = options;
   let stored = 0;
@@ -109,7 +108,7 @@ async function publishLines(channel: string, options: PublishFlags): Promise<num
   if (end) await postWithRetries(messageOf(channel, 'null', { end, as: options.as }), options);
   if (!options.json)
     printLine(`${formatCount(stored)} stored${refused > 0 ? `, ${formatCount(refused)} refused` : ''}`);
-  return refused > 0 ? EXIT.failed : EXIT.done;
+  if (refused > 0) process.exitCode = EXIT.failed;
 }
 
 /** Yields the lines that have arrived, without waiting for more. @throws CommandError after the lines before an invalid one */

@@ -3,13 +3,13 @@ import { chmod, copyFile, mkdir, rename } from 'node:fs/promises';
 import { checkFormat, journalFile, journalFilesIn, syncToDisk } from '../node/store/directory.js';
 import { lockDirectory } from '../node/store/lock.js';
 import { type Damage, readHeader, recordsOf } from '../node/store/records.js';
-import { CommandError, EXIT, UsageError } from './failure.js';
+import { CommandError, UsageError } from './failure.js';
 import { printJson, printLine } from './output.js';
 
 export async function runRestore(
   file: string,
   options: { readonly data: string; readonly json?: true },
-): Promise<number> {
+): Promise<void> {
   const { data } = options;
   const backup = readHeader(file);
   if (backup === null) throw new UsageError(`${file} was not written by halod backup`);
@@ -41,7 +41,6 @@ export async function runRestore(
   const command = `halod start --data ${data} --cluster ${backup.cluster} --slots ${backup.slots}`;
   if (options.json) printJson({ data, cluster: backup.cluster, slots: backup.slots });
   else printLine(`restored ${file} to ${data}; now start the node on that directory, for example: ${command}`);
-  return EXIT.done;
 }
 
 /** Reads the whole file, because damage is only found while its records are read. */

@@ -3,16 +3,16 @@
 import { readTime } from '../config/time.js';
 import type { RevokeResult } from '../node/auth/revoker.js';
 import { checkArgument, checkEncoding } from './arguments.js';
-import { CommandError, EXIT, UsageError } from './failure.js';
+import { CommandError, UsageError } from './failure.js';
 import { countOf, escaped, formatCount, printJson, printLine } from './output.js';
 import { type CommonOptions, call } from './request.js';
 
-export function runDisconnect(user: string, options: CommonOptions): Promise<number> {
+export function runDisconnect(user: string, options: CommonOptions): Promise<void> {
   checkArgument('user', user);
   return postAndReport(options, '/v1/disconnect', { user }, `${user} is disconnected`);
 }
 
-export function runKick(user: string, channel: string, options: CommonOptions & { for?: string }): Promise<number> {
+export function runKick(user: string, channel: string, options: CommonOptions & { for?: string }): Promise<void> {
   checkArgument('channel', channel);
   checkArgument('user', user);
   return postAndReport(options, '/v1/kick', { user, channel, for: options.for }, `${user} was kicked from ${channel}`);
@@ -26,7 +26,7 @@ interface RevokeOptions extends CommonOptions {
   readonly before?: string;
 }
 
-export function runRevoke(options: RevokeOptions): Promise<number> {
+export function runRevoke(options: RevokeOptions): Promise<void> {
   const { id, user, before } = options;
   if (id === undefined && user === undefined && before === undefined) {
     throw new UsageError('say which tokens to revoke: --id, --user or --before');
@@ -48,12 +48,12 @@ function readBefore(text: string): string {
 }
 
 /** `success`: the text to print, such as "alice is disconnected". */
-async function postAndReport(options: CommonOptions, path: string, body: object, success: string): Promise<number> {
+async function postAndReport(options: CommonOptions, path: string, body: object, success: string): Promise<void> {
   const result = await call<RevokeResult>(options, path, body);
   const { nodes, missing } = result;
   if (options.json) printJson(result);
   else printLine(`${escaped(success)} on ${countOf(nodes, 'node')}`);
-  if (missing === 0) return EXIT.done;
+  if (missing === 0) return;
   throw new CommandError(
     'unconfirmed',
     `${formatCount(missing)} ${missing === 1 ? 'node has' : 'nodes have'} not confirmed it yet, and will apply it once reachable`,

@@ -3,7 +3,6 @@
 import { isLive } from '../core/membership/types.js';
 import type { WantedNodes } from '../core/scaling/cluster-load.js';
 import type { SourceStatus } from '../node/sources/status.js';
-import { EXIT } from './failure.js';
 import { formatGroups, getGroups } from './groups.js';
 import { colour, countOf, escaped, formatCount, formatTable, NODE_COLOURS, printJson, printLine } from './output.js';
 import type { Rates } from './rates.js';
@@ -12,19 +11,16 @@ import { type ClusterAnswer, type ClusterNode, type CommonOptions, call, getClus
 /** Fits into a terminal of 80 columns. */
 const BAR_COLUMNS = 72;
 
-export async function runStatus(options: CommonOptions): Promise<number> {
+export async function runStatus(options: CommonOptions): Promise<void> {
   const cluster = await getCluster(options);
   // older nodes lack these calls, and they need the API key
   const { sources } = await call<{ sources: SourceStatus[] }>(options, '/v1/sources').catch(() => ({ sources: [] }));
   const groups = await getGroups(options).catch(() => []);
-  if (options.json) {
-    printJson({ ...cluster, ...(sources.length > 0 && { sources }), ...(groups.length > 0 && { groups }) });
-    return EXIT.done;
-  }
+  if (options.json)
+    return printJson({ ...cluster, ...(sources.length > 0 && { sources }), ...(groups.length > 0 && { groups }) });
   for (const line of formatStatus(cluster)) printLine(line);
   if (sources.length > 0) for (const line of ['', ...formatSources(sources)]) printLine(line);
   if (groups.length > 0) for (const line of ['', ...formatGroups(groups)]) printLine(line);
-  return EXIT.done;
 }
 
 function formatSources(sources: readonly SourceStatus[]): string[] {

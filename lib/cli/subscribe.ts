@@ -9,7 +9,7 @@ import { HalodError } from '../wire/errors.js';
 import { parsePlace } from '../wire/pattern-position.js';
 import { parsePosition } from '../wire/position.js';
 import { checkArgument } from './arguments.js';
-import { CommandError, EXIT, UsageError } from './failure.js';
+import { CommandError, UsageError } from './failure.js';
 import { exactJson, exactText, parseWithLongNumbers } from './long-numbers.js';
 import { colour, escaped, note, printJson, printLine } from './output.js';
 import { type CommonOptions, nodeUrl } from './request.js';
@@ -35,7 +35,7 @@ interface PrintedMessage {
   readonly time: number;
 }
 
-export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<number> {
+export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<void> {
   for (const channel of channels) checkArgument('channel', channel);
   checkArgument('user', options.user ?? '', '--user');
   const { match, after, last } = options;
@@ -50,7 +50,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
     credentials(options),
   );
   let messagesLeft = options.count ?? Number.POSITIVE_INFINITY;
-  const ended = new Promise<number>((resolve, reject) => {
+  const ended = new Promise<void>((resolve, reject) => {
     const show = (message: PrintedMessage): void => {
       if (messagesLeft === 0) return;
       if (options.json) printLine(escaped(exactJson(printedFieldsOf(message))));
@@ -58,7 +58,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
         printLine(
           `${colour('dim', clock(message.time))} ${channels.length !== 1 || message.channel.startsWith('@') ? `${colour('cyan', escaped(message.channel))} ` : ''}${escaped(textOf(message.data))}`,
         );
-      if (--messagesLeft === 0) resolve(EXIT.done);
+      if (--messagesLeft === 0) resolve();
     };
     // the client itself emits only messages of the user's own channel, `@user`
     if (!match?.startsWith('@')) client.on('message', (message) => channels.includes(message.channel) || show(message));
@@ -72,7 +72,7 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       subscription.on('error', (error) => reject(error));
       subscription.on('close', () => {
         // this channel has ended; with --user, the user's own one stays open, because it never ends
-        if (--openSubscriptions === 0 && options.user === undefined) resolve(EXIT.done);
+        if (--openSubscriptions === 0 && options.user === undefined) resolve();
       });
     }
     client.on('state', (state) => {
@@ -81,12 +81,12 @@ export async function runSubscribe(channels: readonly string[], options: Subscri
       // printed even with --json, because otherwise there would be no output while no node answers
       note(colour('dim', `${state.state}${'url' in state ? ` ${state.url}` : ''}: ${state.reason}`, process.stderr));
     });
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve(EXIT.done));
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
     // programs such as `head` close the pipe when they have read enough
-    process.stdout.on('error', () => resolve(EXIT.done));
+    process.stdout.on('error', () => resolve());
   });
   try {
-    return await ended;
+    await ended;
   } finally {
     await client.close();
   }

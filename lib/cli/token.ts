@@ -4,7 +4,7 @@ import { DEFAULTS } from '../config/options.js';
 import { readSecretsFile } from '../config/typed.js';
 import { createToken } from '../node/auth/create-token.js';
 import { checkArgument, readDurationMs } from './arguments.js';
-import { EXIT, UsageError } from './failure.js';
+import { UsageError } from './failure.js';
 import { note, printJson, printLine } from './output.js';
 
 interface TokenOptions {
@@ -23,7 +23,7 @@ interface TokenOptions {
   readonly json?: true;
 }
 
-export async function runToken(options: TokenOptions): Promise<number> {
+export async function runToken(options: TokenOptions): Promise<void> {
   const { user } = options;
   if (user === '') throw new UsageError('--user must not be empty');
   checkArgument('user', user, '--user');
@@ -45,7 +45,6 @@ export async function runToken(options: TokenOptions): Promise<number> {
   const { sub: _user, iat: _issued, exp: expires, ...claims } = decodeJwt(token);
   if (options.json) printJson({ token, user, expires, ...claims });
   else printLine(token);
-  return EXIT.done;
 }
 
 async function readSecret(options: TokenOptions): Promise<string> {

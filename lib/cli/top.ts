@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isLive } from '../core/membership/types.js';
 import { readDurationMs } from './arguments.js';
-import { CommandError, EXIT } from './failure.js';
+import { CommandError } from './failure.js';
 import { colour, plain, printJson } from './output.js';
 import { RateMeter, type Rates } from './rates.js';
 import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
@@ -19,7 +19,7 @@ const CLEAR_REST = '\u001b[J';
 const INTERVAL_MIN_MS = 100;
 const METRICS_TIMEOUT_MS = 1_000;
 
-export async function runTop(options: CommonOptions & { readonly interval: string }): Promise<number> {
+export async function runTop(options: CommonOptions & { readonly interval: string }): Promise<void> {
   const intervalMs = readDurationMs('--interval', options.interval, INTERVAL_MIN_MS);
   const usesScreen = process.stdout.isTTY && !options.json;
   const stop = new AbortController();
@@ -49,7 +49,6 @@ export async function runTop(options: CommonOptions & { readonly interval: strin
   } finally {
     if (usesScreen) process.stdout.write(LEAVE_SCREEN);
   }
-  return EXIT.done;
 }
 
 function draw(cluster: ClusterAnswer, rates: ReadonlyMap<string, Rates>, warning: string, usesScreen: boolean): void {

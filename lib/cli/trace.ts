@@ -9,7 +9,7 @@ import type { ChannelLocation } from '../core/api.js';
 import { isLive } from '../core/membership/types.js';
 import type { PublishedResult } from '../wire/client.js';
 import { checkArgument, checkEncoding } from './arguments.js';
-import { CommandError, EXIT } from './failure.js';
+import { CommandError } from './failure.js';
 import { colour, countOf, escaped, formatTable, note, printJson, printLine } from './output.js';
 import { messageOf } from './publish.js';
 import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request.js';
@@ -26,7 +26,7 @@ interface Reader {
   readonly arrivals: Map<string, number>;
 }
 
-export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<number> {
+export async function runTrace(channel: string, data: string | undefined, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
   checkEncoding('the data', data ?? '');
   const location = await call<ChannelLocation>(options, pathOf('locate', channel));
@@ -54,7 +54,7 @@ export async function runTrace(channel: string, data: string | undefined, option
     if (options.json) printJson({ channel, id, slot: location.slot, ...stored, delivered });
     else
       show(location, id, published === null ? null : { copies: published.copies, ms: storedAt - startedAt }, delivered);
-    if (delivered.every(({ ms }) => ms !== null)) return EXIT.done;
+    if (delivered.every(({ ms }) => ms !== null)) return;
     throw new CommandError('timeout', `some nodes did not deliver ${id} within ${DELIVERY_TIMEOUT_MS / 1_000} s`, true);
   } finally {
     await Promise.all(readers.map(({ client }) => client.close()));
