@@ -139,11 +139,7 @@ function printWelcome(nodes: readonly NodeProcess[], limits: Limits | null): voi
     `${node.url}/console`,
     String(node.pid),
   ]);
-  for (const line of formatTable(
-    [{ title: 'node' }, { title: 'url' }, { title: 'console' }, { title: 'pid', align: 'right' }],
-    rows,
-  ))
-    printLine(line);
+  for (const line of formatTable(['node', 'url', 'console', '>pid'], rows)) printLine(line);
   printLine();
   if (limits === null) printLine(`Add one      halod start --port 0 --seed ${new URL(nodes[0]!.url).host}`);
   else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);

@@ -14,9 +14,8 @@ export async function getGroups(options: CommonOptions): Promise<GroupInfo[]> {
 }
 
 export function formatGroups(groups: readonly GroupInfo[]): string[] {
-  const figures = ['lag', 'leased', 'set aside'].map((title) => ({ title, align: 'right' as const }));
   return formatTable(
-    [{ title: 'group' }, ...figures, { title: 'node' }, { title: 'reads' }],
+    ['group', '>lag', '>leased', '>set aside', 'node', 'reads'],
     groups.map((group) => [
       escaped(group.name),
       ...[group.lag, group.leased, group.setAside].map(formatCount),

@@ -148,18 +148,12 @@ function show<T extends ClusterWide>(answer: T, { json }: CommonOptions, print: 
   }
 }
 
-/** A title that begins with `>` is aligned to the right. Prints nothing without rows. */
+/** Prints nothing without rows. */
 function printTable(titles: readonly string[], rows: readonly string[][], heading = ''): void {
   if (rows.length === 0) return;
   if (heading !== '') printLine(`\n${colour('bold', heading)}`);
-  const columns = titles.map((title) =>
-    title[0] === '>' ? { title: title.slice(1), align: 'right' as const } : { title },
-  );
-  for (const line of formatTable(
-    columns,
-    rows.map((row) => row.map(escaped)),
-  ))
-    printLine(line);
+  const cells = rows.map((row) => row.map(escaped));
+  for (const line of formatTable(titles, cells)) printLine(line);
 }
 
 const EVENT_TITLES = ['when', 'what', 'channel', 'why'];

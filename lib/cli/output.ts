@@ -61,26 +61,23 @@ export function escapedLines(text: string): string {
   return text.split('\n').map(escaped).join('\n');
 }
 
-export interface TableColumn {
-  readonly title: string;
-  readonly align?: 'right';
-}
-
-/** Returns the lines of a table. Each column is as wide as its widest cell; colour codes take no width. */
-export function formatTable(columns: readonly TableColumn[], rows: readonly (readonly string[])[]): string[] {
-  const widths = columns.map((column, i) =>
-    Math.max(column.title.length, ...rows.map((row) => plain(row[i] ?? '').length)),
-  );
+/**
+ * Returns the lines of a table. Each column is as wide as its widest cell; colour codes take no width. A title that begins with `>`
+ * aligns its column to the right.
+ */
+export function formatTable(titles: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  const head = titles.map((title) => title.replace(/^>/, ''));
+  const widths = head.map((title, i) => Math.max(title.length, ...rows.map((row) => plain(row[i] ?? '').length)));
   const line = (cells: readonly string[]) =>
-    columns
-      .map((column, i) => {
+    titles
+      .map((title, i) => {
         const cell = cells[i] ?? '';
         const padding = ' '.repeat(widths[i]! - plain(cell).length);
-        return column.align === 'right' ? padding + cell : cell + padding;
+        return title.startsWith('>') ? padding + cell : cell + padding;
       })
       .join('  ')
       .trimEnd();
-  return [colour('dim', line(columns.map((column) => column.title))), ...rows.map(line)];
+  return [colour('dim', line(head)), ...rows.map(line)];
 }
 
 /** Removes colour codes. */

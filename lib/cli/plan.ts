@@ -163,14 +163,7 @@ function formatPlan(
     `  slots of a node                ${range(plan.before.slotsMin, plan.before.slotsMax)} now, ${range(plan.after.slotsMin, plan.after.slotsMax)} then`,
     '',
     ...formatTable(
-      [
-        { title: 'node' },
-        { title: 'url' },
-        { title: 'now', align: 'right' },
-        { title: 'then', align: 'right' },
-        { title: 'gains', align: 'right' },
-        { title: 'gives', align: 'right' },
-      ],
+      ['node', 'url', '>now', '>then', '>gains', '>gives'],
       plan.nodes.map((node) => [
         escaped(node.id),
         escaped(urls.get(node.id) ?? '(new)'),

@@ -25,14 +25,7 @@ export async function runStatus(options: CommonOptions): Promise<void> {
 
 function formatSources(sources: readonly SourceStatus[]): string[] {
   return formatTable(
-    [
-      { title: 'source' },
-      { title: 'node' },
-      { title: 'state' },
-      { title: 'lag', align: 'right' },
-      { title: 'skipped', align: 'right' },
-      { title: 'last error' },
-    ],
+    ['source', 'node', 'state', '>lag', '>skipped', 'last error'],
     sources.map(({ name, node, state, lag, skipped, error }) => [
       escaped(name),
       escaped(node),
@@ -57,25 +50,20 @@ export function formatStatus(cluster: ClusterAnswer, rates?: ReadonlyMap<string,
     `${colour('bold', escaped(cluster.cluster))}  ${live.length} of ${countOf(nodes.length, 'node')} live, ${countOf(clients, 'client')}, ${formatCount(slots)} slots, ${copies} ${copies === 1 ? 'copy' : 'copies'}, iteration ${iteration}`,
     ...(cluster.wanted ? [formatWanted(cluster.wanted)] : []),
     '',
-    shareBar(cluster, BAR_COLUMNS),
+    shareBar(cluster),
     '',
     ...formatTable(
       [
-        { title: 'node' },
-        { title: 'url' },
-        { title: 'state' },
-        { title: 'slots', align: 'right' },
-        { title: 'share', align: 'right' },
-        { title: 'clients', align: 'right' },
-        ...(rates
-          ? ([
-              { title: 'in/s', align: 'right' },
-              { title: 'out/s', align: 'right' },
-            ] as const)
-          : []),
-        { title: 'weight', align: 'right' },
-        { title: 'zone' },
-        { title: 'version' },
+        'node',
+        'url',
+        'state',
+        '>slots',
+        '>share',
+        '>clients',
+        ...(rates ? ['>in/s', '>out/s'] : []),
+        '>weight',
+        'zone',
+        'version',
       ],
       nodes.map((node) => [
         colour(node.colour, escaped(node.id)) + (node.id === cluster.self ? colour('dim', ' *') : ''),
@@ -105,17 +93,17 @@ function formatWanted({ nodes, why, moves }: WantedNodes): string {
 }
 
 /** The nodes' shares of the slots as one line, each in the colour of its node. Slots without an owner are dots. */
-function shareBar({ nodes, slots }: ClusterAnswer, width: number): string {
+function shareBar({ nodes, slots }: ClusterAnswer): string {
   let bar = '';
   let drawn = 0;
   let owned = 0;
   for (const [i, node] of nodes.entries()) {
     owned += node.slots;
-    const end = Math.round((owned * width) / slots);
+    const end = Math.round((owned * BAR_COLUMNS) / slots);
     bar += colour(nodeColour(i), '▪'.repeat(end - drawn));
     drawn = end;
   }
-  return bar + colour('red', '·'.repeat(width - drawn));
+  return bar + colour('red', '·'.repeat(BAR_COLUMNS - drawn));
 }
 
 /** Empty for a dead node, and `?` for a new one that has not reported its clients yet. */

@@ -132,8 +132,7 @@ function show(
   const rows = [...delivered]
     .sort((a, b) => (a.ms ?? Infinity) - (b.ms ?? Infinity))
     .map(({ url, role, ms }) => [escaped(url), role, ms === null ? 'not delivered' : `${ms.toFixed(1)} ms`]);
-  const columns = [{ title: 'delivered by' }, { title: 'role' }, { title: 'after', align: 'right' }] as const;
-  for (const line of formatTable([...columns], rows)) printLine(`  ${line}`);
+  for (const line of formatTable(['delivered by', 'role', '>after'], rows)) printLine(`  ${line}`);
 }
 
 function roundedMs(at: number | undefined, from: number): number | null {
