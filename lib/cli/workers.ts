@@ -3,9 +3,11 @@
  * of the cluster, with its own port. The primary process only distributes connections of the shared port to the workers in
  * turn, and restarts workers that have ended. A worker accepts or redirects the clients it gets, like any node.
  */
+
 import cluster, { type Worker } from 'node:cluster';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { createServer, Socket } from 'node:net';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { NodeOptions } from '../config/options.js';
@@ -278,13 +280,12 @@ class WorkerGroup {
 }
 
 /** Resolves to `port`, or to a free one if it is 0. Rejects if the port is taken. */
-function freePort(host: string, port: number): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const probe = createServer();
-    probe.once('error', (error) => reject(Object.assign(error, { port, address: host })));
-    probe.listen({ host: bareAddress(host), port, exclusive: true }, () => {
-      const address = probe.address();
-      probe.close(() => resolve(typeof address === 'object' && address !== null ? address.port : port));
-    });
+async function freePort(host: string, port: number): Promise<number> {
+  const probe = createServer().listen({ host: bareAddress(host), port, exclusive: true });
+  await once(probe, 'listening').catch((error: Error) => {
+    throw Object.assign(error, { port, address: host });
   });
+  const { port: free } = probe.address() as AddressInfo;
+  await once(probe.close(), 'close');
+  return free;
 }

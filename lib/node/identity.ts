@@ -33,7 +33,7 @@ type KeyPair = Uint8Array;
 
 const KEY_BYTES = 32;
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
-const ID_CHARACTERS = 20;
+const ID_BITS = 100;
 
 /** @throws OptionError if the files cannot be read or written */
 export async function loadIdentity(files: IdentityFiles): Promise<Identity> {
@@ -62,20 +62,12 @@ async function loadFrom(files: IdentityFiles): Promise<Identity> {
 
 /** The first 100 bits of SHA-256 of the public key, in lower-case base32. */
 export function idOfKey(publicKey: Uint8Array): NodeId {
-  const hash = createHash('sha256').update(publicKey).digest();
-  let id = '';
-  let bits = 0;
-  let buffer = 0;
-  for (let i = 0; id.length < ID_CHARACTERS; i++) {
-    // 12 bits are enough: 8 new ones, and up to 4 left over from the previous byte
-    buffer = ((buffer << 8) | hash[i]!) & 0xfff;
-    bits += 8;
-    while (bits >= 5 && id.length < ID_CHARACTERS) {
-      bits -= 5;
-      id += BASE32[(buffer >> bits) & 31];
-    }
-  }
-  return id as NodeId;
+  const hash = createHash('sha256').update(publicKey).digest('hex');
+  const digits = BigInt(`0x${hash.slice(0, ID_BITS / 4)}`).toString(32);
+  // `toString` writes the digits as 0 to 9 and a to v
+  return Array.from(digits.padStart(ID_BITS / 5, '0'), (digit) => BASE32[Number.parseInt(digit, 32)]).join(
+    '',
+  ) as NodeId;
 }
 
 /** Also returns false if the key is not a point of the curve. */

@@ -1,25 +1,12 @@
 /** Sends answers over HTTP: JSON, errors, and the CORS headers for browsers. */
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ERRORS, HalodError } from '../../wire/errors.js';
 import { refuseWithEvent } from './event-source.js';
 
-const STATUS_TEXT: Readonly<Record<number, string>> = {
-  400: 'Bad Request',
-  401: 'Unauthorized',
-  403: 'Forbidden',
-  404: 'Not Found',
-  429: 'Too Many Requests',
-  503: 'Service Unavailable',
-};
-
 export function sendJson(response: ServerResponse, status: number, json: string): void {
   if (response.headersSent || response.destroyed) return;
-  writeJsonHead(response, status, json).end(json);
-}
-
-function writeJsonHead(response: ServerResponse, status: number, json: string): ServerResponse {
-  return response.writeHead(status, jsonHeaders(json));
+  response.writeHead(status, jsonHeaders(json)).end(json);
 }
 
 export function jsonHeaders(json: string): Record<string, string | number> {
@@ -56,7 +43,7 @@ const LINGER_MAX = { ms: 2_000, bytes: 32 * 1024 * 1024 } as const;
  */
 export function sendErrorAndLinger(response: ServerResponse, error: HalodError): void {
   const json = errorJson(error);
-  writeJsonHead(response, error.status, json).write(json);
+  response.writeHead(error.status, jsonHeaders(json)).write(json);
   const timer = setTimeout(() => response.end(), LINGER_MAX.ms).unref();
   response.once('close', () => clearTimeout(timer));
   let bytes = 0;
@@ -97,7 +84,7 @@ export function rawError(error: HalodError, ...headers: string[]): string {
   const body = errorJson(error);
   const status = ERRORS[error.code].status;
   return [
-    `HTTP/1.1 ${status} ${STATUS_TEXT[status] ?? 'Error'}`,
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
     'Content-Type: application/json; charset=utf-8',
     `Content-Length: ${Buffer.byteLength(body)}`,
     'X-Content-Type-Options: nosniff',

@@ -3,10 +3,12 @@
  * looks for others. So if two start at the same time, at least one of them finds the other. The lock ends with the
  * process, even in a crash, and the next process deletes the socket file.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { readdir, realpath, unlink } from 'node:fs/promises';
-import { connect, createServer, type Server } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -52,7 +54,8 @@ async function lockAt(prefix: string, directory: string): Promise<DirectoryLock>
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const path = socketPath(prefix);
     const server = createServer((socket) => socket.destroy());
-    await listen(server, path);
+    // exclusive, so that a worker of `node:cluster` listens itself, not its primary process
+    await once(server.listen({ path, exclusive: true }), 'listening');
     const release = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
     if (!(await isUsedByOther(prefix, path))) {
       server.unref();
@@ -62,14 +65,6 @@ async function lockAt(prefix: string, directory: string): Promise<DirectoryLock>
     await pause(Math.random() * RETRY_MAX_MS);
   }
   throw new LockedError(directory);
-}
-
-function listen(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    // exclusive, so that a worker of `node:cluster` listens itself, not its primary process
-    server.listen({ path, exclusive: true }, resolve);
-  });
 }
 
 /** Whether another process listens on a socket with this prefix. Also deletes the sockets of processes that have ended. */
