@@ -30,10 +30,8 @@ export async function readSecretsFile(path: string, label: string): Promise<stri
   };
   const text = await readTextFile(path).catch((error: Error) => fail(error.message));
   const secrets: string[] = [];
-  for (const [i, line] of text
-    .split('\n')
-    .map((each) => each.trim())
-    .entries()) {
+  const lines = text.split('\n').map((line) => line.trim());
+  for (const [i, line] of lines.entries()) {
     if (line === '' || COMMENT.test(line)) continue;
     const where = `${path}, line ${i + 1}`;
     if (ASSIGNMENT.test(line)) fail(`${where}: write the secret alone, without NAME=`);

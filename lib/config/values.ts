@@ -39,59 +39,56 @@ const CONTROL_CHARACTER = /\p{Cc}/u;
  */
 export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: string): unknown {
   const { kind } = spec;
-  const fail = (expected: string): never => {
+  const fail = (expected = describeKind(kind)): never => {
     const isSecret = kind.type === 'secrets' || kind.type === 'sources';
     const shown = isSecret ? 'its value' : typeof raw === 'string' ? `"${raw}"` : JSON.stringify(raw);
     throw new OptionError(source, `${source}: ${shown} is not ${expected}`);
   };
   switch (kind.type) {
     case 'flag':
-      return readFlag(raw) ?? fail('true or false');
+      return readFlag(raw) ?? fail();
     case 'integer': {
       const n = readNumber(raw);
-      if (n === undefined || !Number.isSafeInteger(n) || n < kind.min || n > kind.max) return fail(describeKind(kind));
-      if (kind.powerOfTwo && (n & (n - 1)) !== 0) return fail(describeKind(kind));
+      if (n === undefined || !Number.isSafeInteger(n) || n < kind.min || n > kind.max) return fail();
+      if (kind.powerOfTwo && (n & (n - 1)) !== 0) return fail();
       return n;
     }
     case 'bytes': {
       const n = readQuantity(raw, BYTE_UNITS);
-      return n !== undefined && n >= kind.min && n <= kind.max ? n : fail(describeKind(kind));
+      return n !== undefined && n >= kind.min && n <= kind.max ? n : fail();
     }
     case 'duration': {
       if (typeof raw === 'string' && /\d\s*M(?![a-zA-Z])/.test(raw))
         return fail('clear: write 1m for a minute, or 30d for a month');
       const ms = readDuration(raw);
-      return ms !== undefined && ms >= kind.minMs && ms <= kind.maxMs ? ms : fail(describeKind(kind));
+      return ms !== undefined && ms >= kind.minMs && ms <= kind.maxMs ? ms : fail();
     }
     case 'choice':
-      return (
-        kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ??
-        fail(describeKind(kind))
-      );
+      return kind.choices.find((choice) => typeof raw === 'string' && choice === raw.toLowerCase()) ?? fail();
     case 'text':
       return typeof raw === 'string' && Buffer.byteLength(raw) <= kind.bytesMax && !CONTROL_CHARACTER.test(raw)
         ? raw
-        : fail(describeKind(kind));
+        : fail();
     case 'list': {
       const items = typeof raw === 'string' ? splitList(raw) : raw;
-      if (!Array.isArray(items) || items.length > kind.itemsMax) return fail(describeKind(kind));
+      if (!Array.isArray(items) || items.length > kind.itemsMax) return fail();
       const texts = items.map((item) => (typeof item === 'string' ? item.trim() : ''));
-      return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : fail(describeKind(kind));
+      return texts.every((item) => item !== '' && !CONTROL_CHARACTER.test(item)) ? texts : fail();
     }
     case 'channels': {
       const value = typeof raw === 'string' ? parseJson(raw) : raw;
-      return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : fail(describeKind(kind));
+      return typeof value === 'object' && value !== null && !Array.isArray(value) ? value : fail();
     }
     case 'sources': {
       const value = typeof raw === 'string' ? parseJson(raw) : raw;
-      return Array.isArray(value) ? value : fail(describeKind(kind));
+      return Array.isArray(value) ? value : fail();
     }
     case 'secrets': {
       const items: unknown = typeof raw === 'string' ? [raw] : raw;
-      if (!Array.isArray(items) || items.length > LIMITS.secretsMax) return fail(describeKind(kind));
+      if (!Array.isArray(items) || items.length > LIMITS.secretsMax) return fail();
       if (items.includes(''))
         throw new OptionError(source, `${source}: the secret is empty; leave the option out to use none`);
-      return items.every(isValidSecret) ? items : fail(describeKind(kind));
+      return items.every(isValidSecret) ? items : fail();
     }
   }
 }
@@ -142,26 +139,17 @@ function describeKind(kind: OptionKind): string {
 }
 
 export function formatBytes(bytes: number): string {
-  for (const [unit, size] of [
-    ['GiB', 1_024 ** 3],
-    ['MiB', 1_024 ** 2],
-    ['KiB', 1_024],
-  ] as const) {
-    if (bytes >= size && bytes % size === 0) return `${bytes / size}${unit}`;
-  }
-  return `${bytes}B`;
+  return inLargestUnit(bytes, { GiB: 1_024 ** 3, MiB: 1_024 ** 2, KiB: 1_024 }) ?? `${bytes}B`;
 }
 
 export function formatDuration(ms: number): string {
-  for (const [unit, size] of [
-    ['d', 86_400_000],
-    ['h', 3_600_000],
-    ['m', 60_000],
-    ['s', 1_000],
-  ] as const) {
-    if (ms >= size && ms % size === 0) return `${ms / size}${unit}`;
-  }
-  return ms === 0 ? '0s' : `${ms}ms`;
+  return inLargestUnit(ms, { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 }) ?? (ms === 0 ? '0s' : `${ms}ms`);
+}
+
+/** Uses the first unit of which the value is a whole number; undefined if there is none. */
+function inLargestUnit(value: number, sizes: Readonly<Record<string, number>>): string | undefined {
+  const found = Object.entries(sizes).find(([, size]) => value >= size && value % size === 0);
+  return found && `${value / found[1]}${found[0]}`;
 }
 
 function readFlag(raw: unknown): boolean | undefined {
