@@ -77,7 +77,7 @@ export class Certificate {
     const { tlsCert, tlsKey, tlsCa } = this.#options;
     const cert = tlsCert === '' ? undefined : await readCertificates('--tls-cert', tlsCert);
     const files: Files = {
-      ...(cert === undefined ? {} : { cert, key: await readKey('--tls-key', tlsKey, cert) }),
+      ...(cert === undefined ? {} : { cert, key: await readKey(tlsKey, cert) }),
       ...(tlsCa === '' ? {} : { ca: await readCertificates('--tls-ca', tlsCa) }),
     };
     try {

@@ -8,48 +8,42 @@ const CERTIFICATES = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]*(?:----
 const PRIVATE_KEY = /-----BEGIN [A-Z\d ]*PRIVATE KEY-----/;
 
 /** Returns the text of a file with one or more certificates. `option` names it in errors. @throws OptionError */
-export async function readCertificates(option: string, path: string): Promise<string> {
-  const text = await readPem(option, path);
+export function readCertificates(option: string, path: string): Promise<string> {
+  return readPem(option, path, checkCertificates);
+}
+
+function checkCertificates(text: string): void {
   const blocks = text.match(CERTIFICATES);
-  if (blocks === null) {
-    throw refusal(
-      option,
-      path,
-      PRIVATE_KEY.test(text) ? 'it holds a private key, not a certificate' : 'it holds no certificate',
-    );
-  }
+  if (blocks === null)
+    throw new Error(PRIVATE_KEY.test(text) ? 'it holds a private key, not a certificate' : 'it holds no certificate');
   try {
     for (const block of blocks) new X509Certificate(block);
   } catch {
-    throw refusal(option, path, 'a certificate in it is cut off or damaged');
+    throw new Error('a certificate in it is cut off or damaged');
   }
-  return text;
 }
 
 /** Returns the text of a file with the key of the first certificate in `certificates`. @throws OptionError */
-export async function readKey(option: string, path: string, certificates: string): Promise<string> {
-  const text = await readPem(option, path);
-  if (!PRIVATE_KEY.test(text)) {
-    throw refusal(
-      option,
-      path,
-      text.match(CERTIFICATES) ? 'it holds a certificate, not a private key' : 'it holds no private key',
-    );
-  }
+export function readKey(path: string, certificates: string): Promise<string> {
+  return readPem('--tls-key', path, (text) => checkKey(text, certificates));
+}
+
+function checkKey(text: string, certificates: string): void {
+  if (!PRIVATE_KEY.test(text))
+    throw new Error(text.match(CERTIFICATES) ? 'it holds a certificate, not a private key' : 'it holds no private key');
   if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text)) {
-    throw refusal(option, path, 'the key is encrypted; openssl pkey -in FILE -out NEW removes the passphrase');
+    throw new Error('the key is encrypted; openssl pkey -in FILE -out NEW removes the passphrase');
   }
   let matches: boolean;
   try {
     matches = new X509Certificate(certificates).checkPrivateKey(createPrivateKey(text));
   } catch {
-    throw refusal(option, path, 'the key is cut off or damaged');
+    throw new Error('the key is cut off or damaged');
   }
-  if (!matches) throw refusal(option, path, 'the key does not belong to the first certificate of --tls-cert');
-  return text;
+  if (!matches) throw new Error('the key does not belong to the first certificate of --tls-cert');
 }
 
-async function readPem(option: string, path: string): Promise<string> {
+async function readPem(option: string, path: string, check: (text: string) => void): Promise<string> {
   try {
     const bytes = await readFile(path);
     // these formats begin with an ASN.1 sequence
@@ -60,12 +54,9 @@ async function readPem(option: string, path: string): Promise<string> {
       .replace(/^[^\S\n]+|[^\S\n]+$/gm, '')
       .replace(/\n+(?=\n[^-\n])/g, '');
     if (text.trim() === '') throw new Error('it is empty');
+    check(text);
     return text;
   } catch (error) {
-    throw refusal(option, path, (error as Error).message);
+    throw new OptionError(option, `${option}: ${path}: ${(error as Error).message}`);
   }
-}
-
-function refusal(option: string, path: string, why: string): OptionError {
-  return new OptionError(option, `${option}: ${path}: ${why}`);
 }
