@@ -14,26 +14,22 @@ import { AuthService } from './auth-service.js';
 import { Authenticator } from './authenticator.js';
 import { Origins } from './origin.js';
 import { PublishHook } from './publish-hook.js';
-import { Revoker } from './revoker.js';
+import { Revoker, type RevokerPorts } from './revoker.js';
 
-export interface AccessControlPorts {
+export interface AccessControlPorts extends RevokerPorts {
   readonly stats: Stats;
-  core(): Core;
-  now(): number;
-  requestFlush(): void;
-  /** Logs a warning for operators. */
-  warn(text: string): void;
 }
+
+type AccessParts = Pick<
+  NodeContext,
+  'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'quotas' | 'mistakes' | 'userLog'
+>;
 
 export class AccessControl {
   readonly revoker: Revoker;
   readonly #options: NodeOptions;
   readonly #ports: AccessControlPorts;
-  readonly #expiry = new TokenExpiry(() => this.#ports.core().slices);
-  readonly #gate: AppGate;
-  readonly #userLog = new UserLog();
-  readonly #publishHook: PublishHook;
-  readonly #authenticator: Authenticator;
+  readonly #parts: AccessParts;
 
   /** `appCallbacks`: `authenticate` and `authorize` of the app in this process. Each is used instead of asking `--auth-url`. */
   constructor(options: NodeOptions, appCallbacks: AppCallbacks, ports: AccessControlPorts) {
@@ -42,15 +38,11 @@ export class AccessControl {
     this.#ports = ports;
     const permissions = (): Core['permissions'] => core().permissions;
     const callbacks = options.authUrl === '' ? appCallbacks : { ...new AuthService(options, warn), ...appCallbacks };
-    this.#gate = new AppGate(callbacks, { warn, permissions });
-    this.#authenticator = new Authenticator(options, this.#gate, {
-      stats,
-      warn,
-      expiry: this.#expiry,
-      permissions,
-      userLog: this.#userLog,
-    });
-    this.#publishHook = new PublishHook(options, appCallbacks.onPublish, {
+    const gate = new AppGate(callbacks, { warn, permissions });
+    const expiry = new TokenExpiry(() => core().slices);
+    const userLog = new UserLog();
+    const authenticator = new Authenticator(options, gate, { stats, warn, expiry, permissions, userLog });
+    const publishHook = new PublishHook(options, appCallbacks.onPublish, {
       warn,
       newId: () => core().newId(),
       publish: (message, ageMs) =>
@@ -59,40 +51,28 @@ export class AccessControl {
           ports.requestFlush();
         }),
     });
+    const quotas = new Quotas(options, { ...ports, userLog });
+    const mistakes = new ClientMistakes(stats, warn);
+    this.#parts = { expiry, gate, publishHook, authenticator, quotas, mistakes, userLog };
     this.revoker = new Revoker(ports);
   }
 
   /** @throws Error if the file of `--token-jwks` or the revocations in `--data` cannot be read */
   async start(): Promise<void> {
-    await this.#authenticator.start();
+    await this.#parts.authenticator.start();
     await this.revoker.open(this.#options.data);
   }
 
   stop(): void {
-    this.#authenticator.stop();
-    this.#expiry.stop();
+    this.#parts.authenticator.stop();
+    this.#parts.expiry.stop();
   }
 
   /** What access control adds to the context shared by the node's parts. */
-  contextParts(
-    self: Identity,
-  ): Pick<
-    NodeContext,
-    'expiry' | 'gate' | 'publishHook' | 'authenticator' | 'origins' | 'quotas' | 'revoker' | 'mistakes' | 'userLog'
-  > {
-    const { stats, core, warn } = this.#ports;
-    const quotas = new Quotas(this.#options, { ...this.#ports, userLog: this.#userLog });
-    const origins = new Origins(this.#options, this.#gate.authenticates, this.#authenticator, self, stats, core);
-    return {
-      expiry: this.#expiry,
-      gate: this.#gate,
-      publishHook: this.#publishHook,
-      authenticator: this.#authenticator,
-      origins,
-      quotas,
-      revoker: this.revoker,
-      mistakes: new ClientMistakes(stats, warn),
-      userLog: this.#userLog,
-    };
+  contextParts(self: Identity): AccessParts & Pick<NodeContext, 'origins' | 'revoker'> {
+    const { stats, core } = this.#ports;
+    const { gate, authenticator } = this.#parts;
+    const origins = new Origins(this.#options, gate.authenticates, authenticator, self, stats, core);
+    return { ...this.#parts, origins, revoker: this.revoker };
   }
 }

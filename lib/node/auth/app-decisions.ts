@@ -6,6 +6,7 @@
 import type { Action, Decisions } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { remember } from '../../wire/remember.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AskedPattern, Authorize, Who } from '../embedding.js';
 import { PatternDecisions } from './pattern-decisions.js';
@@ -66,8 +67,7 @@ export class AppDecisions implements Decisions {
       const isAllowed = await this.#answer(action, channel);
       if (refreshes !== this.#refreshes) continue;
       allowed.delete(channel);
-      if (isAllowed) allowed.set(channel, askedAt);
-      if (allowed.size > LIMITS.decisionsPerClient) allowed.delete(allowed.keys().next().value!);
+      if (isAllowed) remember(allowed, channel, askedAt, LIMITS.decisionsPerClient);
       return;
     }
   }

@@ -1,4 +1,5 @@
 /** Asks the app who a client is, and what it may read and write. */
+
 import { type IncomingMessage, ServerResponse } from 'node:http';
 import type { Permissions } from '../../core/access/permissions.js';
 import type { ClientAccess } from '../../core/access/revocations.js';
@@ -6,6 +7,7 @@ import { ALL_GRANTS, isForApps, mayPublish, maySubscribe } from '../../core/sess
 import type { Action, Grants } from '../../core/session/types.js';
 import { HalodError } from '../../wire/errors.js';
 import { checkChannel, checkUser } from '../../wire/names.js';
+import { remember } from '../../wire/remember.js';
 import type { Authenticate, Authorize, Embedding, Middleware, Who } from '../embedding.js';
 import { AppDecisions, withTimeout } from './app-decisions.js';
 import { type Principal, readInfo } from './tokens.js';
@@ -91,8 +93,7 @@ export class AppGate {
     }
     const grants = this.createGrants(who);
     this.#cachedGrants.delete(key);
-    this.#cachedGrants.set(key, { grants, until: performance.now() + GRANTS_CACHE_MS });
-    if (this.#cachedGrants.size > CACHED_GRANTS_MAX) this.#cachedGrants.delete(this.#cachedGrants.keys().next().value!);
+    remember(this.#cachedGrants, key, { grants, until: performance.now() + GRANTS_CACHE_MS }, CACHED_GRANTS_MAX);
     return grants;
   }
 

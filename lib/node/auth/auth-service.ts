@@ -13,6 +13,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import type { Fields } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
+import { remember } from '../../wire/remember.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AppAction, AskedPattern, ClientIdentity, Embedding, Who } from '../embedding.js';
 import { ClientAddresses } from '../limits/client-address.js';
@@ -68,8 +69,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
       ...(headers['user-agent'] === undefined ? {} : { 'user-agent': headers['user-agent'] }),
     });
     this.#identities.delete(key);
-    this.#identities.set(key, { identity, until: performance.now() + IDENTITY_CACHE_MS });
-    if (this.#identities.size > IDENTITIES_MAX) this.#identities.delete(this.#identities.keys().next().value!);
+    remember(this.#identities, key, { identity, until: performance.now() + IDENTITY_CACHE_MS }, IDENTITIES_MAX);
     // after an error the next request asks again
     identity.catch(() => this.#identities.delete(key));
     return identity;

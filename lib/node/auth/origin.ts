@@ -92,12 +92,7 @@ export class Origins {
       const asked = [host, publicHost].filter(Boolean).map((name) => `${page.protocol}//${name}`);
       const isOwn = /^https?:$/.test(page.protocol) && asked.some(isPageAt);
       if (isOwn || this.#matchesPattern(origin, this.#namedPatterns)) return;
-      if (
-        this.#core()
-          .cluster()
-          .nodes.some(({ url }) => isPageAt(url))
-      )
-        return;
+      if (this.#nodeUrls.some(isPageAt)) return;
     }
     this.#refuse(
       `pages of ${JSON.stringify(origin)} may not open sockets; use tokens or authorize, or name them in the option origins (--origin)`,
@@ -178,14 +173,15 @@ export class Origins {
     return proof !== null && isValidOriginProof(proof, keyOf, Date.now());
   }
 
+  get #nodeUrls(): string[] {
+    const { nodes } = this.#core().cluster();
+    return nodes.map(({ url }) => url);
+  }
+
   #isNode(host: string): boolean {
     if (performance.now() - this.#nodeHostsReadAt > NODE_HOSTS_REFRESH_MS) {
       this.#nodeHostsReadAt = performance.now();
-      this.#nodeHosts = new Set(
-        this.#core()
-          .cluster()
-          .nodes.map(({ url }) => hostOf(url)),
-      );
+      this.#nodeHosts = new Set(this.#nodeUrls.map(hostOf));
     }
     return this.#nodeHosts.has(host);
   }

@@ -2,6 +2,7 @@
  * Verifies the tokens of clients, which are JWTs: those signed with HS256 against the configured secrets, all others against the
  * configured key set. Claims are only read after the signature was checked.
  */
+
 import { subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import { YEAR } from '../../config/kinds.js';
@@ -12,6 +13,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { meantName } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
+import { remember } from '../../wire/remember.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 
 export interface Principal {
@@ -131,8 +133,7 @@ export class Tokens {
       this.#checking.set(token, checking);
     }
     const principal = await checking;
-    this.#verified.set(token, principal);
-    if (this.#verified.size > CACHE_MAX) this.#verified.delete(this.#verified.keys().next().value!);
+    remember(this.#verified, token, principal, CACHE_MAX);
     return principal;
   }
 
