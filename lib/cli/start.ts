@@ -56,14 +56,7 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
 }
 
 async function start(node: Node, options: NodeOptions, reporter: StartReporter, startedAt: number): Promise<void> {
-  try {
-    await node.start();
-  } catch (error) {
-    throw error instanceof Error && 'syscall' in error
-      ? // errors that already name their port keep it, because it may be the admin port
-        Object.assign(error, { port: options.port, address: options.host, ...error })
-      : error;
-  }
+  await node.start();
   if (cluster.isWorker) joinGroup(node);
   reporter.reportReady(options, performance.now() - startedAt);
 }

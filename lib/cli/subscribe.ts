@@ -5,6 +5,7 @@ import { NODE } from '../client/node-platform.js';
 import { isStartWord } from '../wire/after.js';
 import type { MissedMessages } from '../wire/backlog.js';
 import { encodeBase64 } from '../wire/base64.js';
+import type { WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { parsePlace } from '../wire/pattern-position.js';
 import { parsePosition } from '../wire/position.js';
@@ -27,13 +28,7 @@ interface SubscribeOptions extends CommonOptions {
 }
 
 /** The fields that `--json` prints. Messages of the client have more. */
-interface PrintedMessage {
-  readonly id: string;
-  readonly channel: string;
-  readonly data: unknown;
-  readonly position: string;
-  readonly time: number;
-}
+type PrintedMessage = Pick<WireMessage, 'id' | 'channel' | 'data' | 'position' | 'time'>;
 
 export async function runSubscribe(channels: readonly string[], options: SubscribeOptions): Promise<void> {
   for (const channel of channels) checkArgument('channel', channel);

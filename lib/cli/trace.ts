@@ -3,6 +3,7 @@
  * long each node took to deliver the message, measured only with the clock of this process.
  */
 
+import { EventEmitter, once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Client, connect } from '../client/index.js';
 import type { ChannelLocation } from '../core/api.js';
@@ -17,6 +18,8 @@ import { type CommonOptions, call, getCluster, nodeUrl, pathOf } from './request
 /** A node that has not delivered the message after this time is shown as "not delivered". */
 const DELIVERY_TIMEOUT_MS = 5_000;
 
+type ReaderEvents = { arrival: [id: string] };
+
 /** A client of this process that reads the channel at one node. */
 interface Reader {
   readonly url: string;
@@ -30,21 +33,18 @@ export async function runTrace(channel: string, data: string | undefined, option
   checkArgument('channel', channel);
   checkEncoding('the data', data ?? '');
   const location = await call<ChannelLocation>(options, pathOf('locate', channel));
-  let onArrival = (_id: string): void => {};
-  const readers = await openReaders(location, options, (id) => onArrival(id));
+  const events = new EventEmitter<ReaderEvents>();
+  const readers = await openReaders(location, options, events);
   try {
-    const firstArrivedId = new Promise<string>((resolve) => {
-      onArrival = resolve;
-    });
     if (data === undefined) note(`waiting for the next message of ${escaped(channel)}`);
     const startedAt = performance.now();
     const published =
       data === undefined ? null : await call<PublishedResult>(options, '/v1/publish', messageOf(channel, data, {}));
     const storedAt = performance.now();
-    const id = published?.id ?? (await firstArrivedId);
-    await untilAllArrived(readers, id, (check) => {
-      onArrival = check;
-    });
+    const id: string = published?.id ?? (await once(events, 'arrival'))[0];
+    const signal = AbortSignal.timeout(DELIVERY_TIMEOUT_MS);
+    while (!signal.aborted && !readers.every(({ arrivals }) => arrivals.has(id)))
+      await once(events, 'arrival', { signal }).catch(() => undefined);
     // it is not known when another publisher sent its message, so measure from its first arrival
     const from =
       published === null ? Math.min(...readers.map((reader) => reader.arrivals.get(id) ?? Infinity)) : startedAt;
@@ -65,7 +65,7 @@ export async function runTrace(channel: string, data: string | undefined, option
 async function openReaders(
   location: ChannelLocation,
   options: CommonOptions,
-  notify: (id: string) => void,
+  events: EventEmitter<ReaderEvents>,
 ): Promise<Reader[]> {
   const { nodes, self } = await getCluster(options);
   const { apiKey, token } = options;
@@ -81,7 +81,7 @@ async function openReaders(
     const arrivals = new Map<string, number>();
     client.subscribe(location.channel).on('message', (message) => {
       arrivals.set(message.id, performance.now());
-      notify(message.id);
+      events.emit('arrival', message.id);
     });
     return { url, role: id === location.owner.id ? 'owner' : copies.has(id) ? 'copy' : 'other', client, arrivals };
   });
@@ -94,23 +94,6 @@ async function openReaders(
     throw error;
   }
   return readers;
-}
-
-function untilAllArrived(
-  readers: readonly Reader[],
-  id: string,
-  callOnEachArrival: (check: () => void) => void,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, DELIVERY_TIMEOUT_MS);
-    const check = (): void => {
-      if (!readers.every(({ arrivals }) => arrivals.has(id))) return;
-      clearTimeout(timer);
-      resolve();
-    };
-    callOnEachArrival(check);
-    check();
-  });
 }
 
 interface Delivery {
