@@ -140,17 +140,8 @@ export const CONNECT_OPTIONS: readonly (keyof ClientOptions)[] = [
   'backoffBaseMs',
   'backoffCapMs',
 ];
-export const PUBLISH_OPTIONS: readonly (keyof OwnPublishOptions)[] = [
-  'id',
-  'keep',
-  'end',
-  'key',
-  'while',
-  'ifAbsent',
-  'replaces',
-  'echo',
-  'ownId',
-];
+export const MESSAGE_OPTIONS = ['id', 'keep', 'end', 'key', 'while', 'ifAbsent', 'replaces', 'echo'] as const;
+export const PUBLISH_OPTIONS: readonly (keyof OwnPublishOptions)[] = [...MESSAGE_OPTIONS, 'ownId'];
 
 const unknownOptions = new Map<string, true>();
 

@@ -8,7 +8,14 @@ import type { PublishedResult, PublishOutcome } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import { checkKeyOptions } from '../wire/key-fields.js';
 import { type ClusterTable, PublisherCore } from './core/publisher-core.js';
-import { checkOptions, connectionOptionsOf, itemOf, type PublisherOptions, type PublishOptions } from './options.js';
+import {
+  checkOptions,
+  connectionOptionsOf,
+  itemOf,
+  MESSAGE_OPTIONS,
+  type PublisherOptions,
+  type PublishOptions,
+} from './options.js';
 import type { Platform } from './platform.js';
 import { Runtime, startAgeClock } from './runtime.js';
 import { loaderOf, TransportSelector } from './transports/transport-selector.js';
@@ -27,18 +34,7 @@ const OPTION_NAMES: readonly (keyof PublisherOptions)[] = [
   'backoffCapMs',
   'onRefused',
 ];
-const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = [
-  'channel',
-  'data',
-  'id',
-  'keep',
-  'end',
-  'key',
-  'while',
-  'ifAbsent',
-  'replaces',
-  'echo',
-];
+const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = ['channel', 'data', ...MESSAGE_OPTIONS];
 
 /** How long to wait for the answer to `GET /v1/cluster`. */
 const TABLE_TIMEOUT_MS = 3_000;
