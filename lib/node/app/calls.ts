@@ -1,7 +1,7 @@
 /** The methods that a node offers to the app in whose process it runs. */
 
 import { EventEmitter } from 'node:events';
-import type { WritableStream } from 'node:stream/web';
+import { WritableStream } from 'node:stream/web';
 import type { RevocationResult } from '../../core/access/spread.js';
 import { historyAnswer } from '../../core/history/history-answer.js';
 import type { Core } from '../../core/node.js';
@@ -43,7 +43,7 @@ import type { NodeContext } from '../node-context.js';
 import { AppPatternSubscription } from './pattern-subscription.js';
 import { type AppPublishOptions, deleteMessages, draftOf, publish } from './publish.js';
 import { AppSubscription } from './subscription.js';
-import { createWritable, type WritableOptions } from './writable.js';
+import { ChannelWriter, type WritableOptions } from './writable.js';
 
 /** How long a call waits for the node to serve. */
 const START_WAIT_MS = 10_000;
@@ -150,7 +150,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   writable(channel: string, options: WritableOptions = {}): WritableStream<unknown> {
     checkChannel(channel);
     const as = checkUser(options.as ?? '');
-    return createWritable(() => this.#ready.then(() => this.context), channel, as);
+    return new WritableStream(new ChannelWriter(() => this.#ready.then(() => this.context), channel, as));
   }
 
   /** @throws HalodError */

@@ -3,7 +3,7 @@
  * Chunks are numbered, so that several can be in flight and are still stored once and in order.
  */
 
-import { WritableStream, type WritableStreamDefaultController } from 'node:stream/web';
+import type { WritableStreamDefaultController } from 'node:stream/web';
 import { LIMITS } from '../../wire/limits.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { NodeContext } from '../node-context.js';
@@ -18,16 +18,7 @@ const REASON_CHARACTERS_MAX = Math.floor(LIMITS.dataBytesMax / 6) - 1;
 /** Number of random bytes in a publisher name. */
 const PUBLISHER_BYTES = 12;
 
-/** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
-export function createWritable(
-  whenReady: () => Promise<NodeContext>,
-  channel: string,
-  as: string,
-): WritableStream<unknown> {
-  return new WritableStream(new ChannelWriter(whenReady, channel, as));
-}
-
-class ChannelWriter {
+export class ChannelWriter {
   readonly #whenReady: () => Promise<NodeContext>;
   readonly #channel: string;
   readonly #as: string;
@@ -40,6 +31,7 @@ class ChannelWriter {
   #writtenAt = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
 
+  /** `whenReady` resolves once the node serves. `as`: the user that readers see as the sender. */
   constructor(whenReady: () => Promise<NodeContext>, channel: string, as: string) {
     this.#whenReady = whenReady;
     this.#channel = channel;

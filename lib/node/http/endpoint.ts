@@ -19,7 +19,7 @@ import { NEW_LINK_PAYLOAD_MAX, rememberSocket } from '../transports/ws-internals
 import { type FastPathRequests, LastAnswers } from './last-answers.js';
 import { Pipelining } from './pipelining.js';
 import { readTarget } from './request.js';
-import { connectionLimitError, endWithTimeout, noSuchSocket, rawError } from './respond.js';
+import { connectionLimitError, destroy, endWithTimeout, noSuchSocket, rawError } from './respond.js';
 import { Router, type Scope } from './router.js';
 import type { SocketKeeper } from './sockets.js';
 import { checkServing } from './subscribe.js';
@@ -227,11 +227,6 @@ function chooseSubprotocol(offered: ReadonlySet<string>, { subprotocols }: WebSo
     if (known !== undefined) return known;
   }
   return false;
-}
-
-/** Handles socket errors until ws takes over the socket. */
-function destroy(this: Duplex): void {
-  this.destroy();
 }
 
 /** Answers with JSON, where ws would send HTML. */

@@ -13,7 +13,7 @@ import { publishAs } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
 import { answerOf } from './publish.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom } from './request.js';
-import { endWithTimeout } from './respond.js';
+import { destroy, endWithTimeout } from './respond.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
 import type { SocketKeeper } from './sockets.js';
 
@@ -232,8 +232,4 @@ function tryRead(body: Buffer, { mistakes }: NodeContext): PublishCall | null {
 
 function joined(chunks: readonly Buffer[]): Buffer {
   return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
-}
-
-function destroy(this: Socket): void {
-  this.destroy();
 }

@@ -8,6 +8,7 @@ import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { plainError } from '../../wire/error-meanings.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { FastPath } from './fast-path.js';
 import { sendError } from './respond.js';
 
 const CHECK_INTERVAL_MS = 10;
@@ -24,11 +25,7 @@ function isWorthWaitingFor({ headersSent, writableEnded, req }: ServerResponse):
 }
 
 /** Requests that have no `ServerResponse`. */
-export interface FastPathRequests {
-  closesAfterAnswers: boolean;
-  readonly hasUnanswered: boolean;
-  timeOutUnanswered(): void;
-}
+export type FastPathRequests = Pick<FastPath, 'closesAfterAnswers' | 'hasUnanswered' | 'timeOutUnanswered'>;
 
 export class LastAnswers {
   readonly #fastPath: FastPathRequests | undefined;

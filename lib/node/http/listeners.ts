@@ -87,8 +87,7 @@ export class Listeners {
   }
 
   serve(): void {
-    this.#public.endpoint.serve();
-    this.#admin?.endpoint.serve();
+    for (const { endpoint } of this.#all) endpoint.serve();
   }
 
   /** Serves a connection that arrived at the port that all `--workers` share. */
@@ -122,7 +121,6 @@ export class Listeners {
   }
 
   destroySockets(): void {
-    this.#public.destroySockets();
-    this.#admin?.destroySockets();
+    for (const listener of this.#all) listener.destroySockets();
   }
 }

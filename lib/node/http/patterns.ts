@@ -13,7 +13,7 @@ import { type PatternReading, readPage, readPageOrState, readStatePage, Waits } 
 import { PatternEventStream } from '../patterns/stream.js';
 import { afterFrom, wholeNumber } from './request.js';
 import { sendJson } from './respond.js';
-import { ANSWER_BYTES_MAX } from './state.js';
+import { checkStateSize } from './state.js';
 import { admit, checkNotDraining, checkServing, framingFor, type Reader } from './subscribe.js';
 
 export interface PatternCall extends Omit<Reader, 'channels' | 'body'> {
@@ -103,11 +103,7 @@ async function stateJson(reading: PatternReading, quotas: readonly Quota[]): Pro
       if (typeof data !== 'string') base64[channel] = [...(base64[channel] ?? []), key];
       bytes += channel.length + key.length + json.length;
     }
-    if (bytes > ANSWER_BYTES_MAX)
-      throw new HalodError(
-        'too-large',
-        'the state is too large for one answer; read it in pages, from history with after=state',
-      );
+    checkStateSize(bytes);
     after = page.more && page.position;
   }
   for (const quota of quotas) quota.spend(0, bytes);

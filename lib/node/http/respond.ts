@@ -68,6 +68,11 @@ export function noSuchSocket(name: string): HalodError {
   return new HalodError('not-found', `this node has no socket ${shown}; add it with --socket NAME=HOST:PORT`);
 }
 
+/** Handles the errors of a socket until ws or `node:http` takes it over. */
+export function destroy(this: Duplex): void {
+  this.destroy();
+}
+
 /** How long the last bytes may take to arrive before the connection is destroyed. */
 const CLOSE_TIMEOUT_MS = 5_000;
 

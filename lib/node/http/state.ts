@@ -7,7 +7,16 @@ import { LIMITS } from '../../wire/limits.js';
 import { formatPosition } from '../../wire/position.js';
 
 /** The answer is written at once, which blocks the event loop for longer the larger it is. */
-export const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
+const ANSWER_BYTES_MAX = 8 * LIMITS.historyAnswerBytes;
+
+/** @throws HalodError `too-large` */
+export function checkStateSize(bytes: number): void {
+  if (bytes <= ANSWER_BYTES_MAX) return;
+  throw new HalodError(
+    'too-large',
+    'the state is too large for one answer; read it in pages, from history with after=state',
+  );
+}
 
 /** @throws HalodError `too-large` */
 export async function stateJson({ entries, position, gap }: HistoryResult): Promise<string> {
@@ -16,11 +25,7 @@ export async function stateJson({ entries, position, gap }: HistoryResult): Prom
   for (const [i, { key, data }] of entries.entries()) {
     if (typeof data !== 'string') base64.push(key!);
     values += `${i === 0 ? '' : ','}${JSON.stringify(key)}:${typeof data === 'string' ? data : `"${encodeBase64(data)}"`}`;
-    if (values.length > ANSWER_BYTES_MAX)
-      throw new HalodError(
-        'too-large',
-        'the state is too large for one answer; read it in pages, from history with after=state',
-      );
+    checkStateSize(values.length);
     if ((i + 1) % LIMITS.statePageKeys === 0) await setImmediate();
   }
   const rest = { ...(base64.length > 0 && { base64 }), position: formatPosition(position), gap };

@@ -68,20 +68,14 @@ export class Quotas {
     this.#stats = stats;
     this.#userLog = userLog;
     this.#clientAddresses = new ClientAddresses(options.trustProxy, warn);
-    const userLimits = {
-      connections: options.userConnections,
-      connectRate: options.userConnectRate,
-      messageRate: options.userMessageRate,
-      byteRate: options.userByteRate,
-    };
-    const addressLimits = {
-      connections: options.addressConnections,
-      connectRate: options.addressConnectRate,
-      messageRate: options.addressMessageRate,
-      byteRate: options.addressByteRate,
-    };
-    this.#byUser = new QuotasByName(userLimits, now);
-    this.#byAddress = new QuotasByName(addressLimits, now);
+    const limitsOf = (of: 'user' | 'address'): QuotaLimits => ({
+      connections: options[`${of}Connections`],
+      connectRate: options[`${of}ConnectRate`],
+      messageRate: options[`${of}MessageRate`],
+      byteRate: options[`${of}ByteRate`],
+    });
+    this.#byUser = new QuotasByName(limitsOf('user'), now);
+    this.#byAddress = new QuotasByName(limitsOf('address'), now);
   }
 
   /**

@@ -53,7 +53,7 @@ function socketPath(prefix: string): string {
 async function lockAt(prefix: string, directory: string): Promise<DirectoryLock> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const path = socketPath(prefix);
-    const server = createServer((socket) => socket.destroy());
+    const server = createServer((socket) => socket.destroy()).on('error', () => undefined);
     // exclusive, so that a worker of `node:cluster` listens itself, not its primary process
     await once(server.listen({ path, exclusive: true }), 'listening');
     const release = (): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
