@@ -24,6 +24,12 @@ const OTHER_WAYS = new Map([
   ['stop', 'did you mean drain?'],
 ]);
 
+/** The nodes of `halod cluster` share one machine, so 32 are enough. */
+const parseLocalNodes = wholeNumber(1, 32);
+const parsePort = wholeNumber(0, 65_535);
+const parseMembers = wholeNumber(1, LIMITS.membersMax);
+const parseCount = wholeNumber(1, 1_000_000_000);
+
 const prepare = lazy('prepareOptions', () => import('./prepare.js'));
 
 const program = new Command('halod')
@@ -74,7 +80,8 @@ history, for example because the disk is full, it stops at once and exits with 1
 SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a second signal exits at once.`,
   )
   .action(async (options: Record<string, unknown>, command: Command) => {
-    rejectUnknownCommand(command);
+    // an unknown command arrives as an argument of this default command, which takes none
+    if (command.args.length > 0) throw unknownCommand(command.args[0]!);
     const { runStart } = await import('./start.js');
     process.exitCode = await runStart(givenFlags(command), options['config'] as string | undefined);
   });
@@ -318,12 +325,6 @@ function givenFlags(command: Command): Map<string, unknown> {
   return flags;
 }
 
-/** An unknown command arrives as an argument of the default command `start`, which takes none. */
-function rejectUnknownCommand(command: Command): void {
-  const [word] = command.args;
-  if (word !== undefined) throw unknownCommand(word);
-}
-
 /** Reports a misspelt command first. Otherwise the default command would complain about that command's options. */
 function checkCommandFirst(args: readonly string[]): void {
   const options = program.commands.flatMap((command) => command.options);
@@ -353,27 +354,12 @@ function collect(value: string, previous: string[] | undefined): string[] {
   return [...(previous ?? []), value];
 }
 
-function parseWholeNumber(text: string, min: number, max: number): number {
-  const n = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
-  if (!(n >= min && n <= max)) throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
-  return n;
-}
-
-/** The nodes of `halod cluster` share one machine, so 32 are enough. */
-function parseLocalNodes(text: string): number {
-  return parseWholeNumber(text, 1, 32);
-}
-
-function parsePort(text: string): number {
-  return parseWholeNumber(text, 0, 65_535);
-}
-
-function parseMembers(text: string): number {
-  return parseWholeNumber(text, 1, LIMITS.membersMax);
-}
-
-function parseCount(text: string): number {
-  return parseWholeNumber(text, 1, 1_000_000_000);
+function wholeNumber(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const n = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
+    if (!(n >= min && n <= max)) throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
+    return n;
+  };
 }
 
 // A node must not stop when the reader of its stdout goes away. `subscribe` and `top` do stop then.

@@ -20,10 +20,7 @@ export async function prepareOptions(command: Command): Promise<void> {
     // nodes accept all secrets of the file, so the first will do
     command.setOptionValue('apiKey', (await readSecretsFile(apiKeyFile, '--api-key-file'))[0]);
   }
-  for (const [name, flag] of [
-    ['apiKey', '--api-key'],
-    ['token', '--token'],
-  ] as const) {
+  for (const [name, flag] of Object.entries({ apiKey: '--api-key', token: '--token' })) {
     if (/[^ -~\xa0-\xff]/.test(command.getOptionValue(name) ?? ''))
       throw new UsageError(`${flag}: it has characters that an HTTP header cannot hold`);
   }
