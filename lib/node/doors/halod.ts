@@ -171,7 +171,7 @@ class HalodConnection extends WebSocketConnection<ClientMessage> implements Mess
     if (!this.isClosed) this.push(HEARTBEAT[this.#framing]);
   }
 
-  protected closeWith(error: HalodError): void {
+  protected override closeWith(error: HalodError): void {
     this.send({ type: 'error', error: error.toBody() });
     this.end(closeCodeOf(error), `${error.code}: ${error.message}`);
   }

@@ -2,6 +2,7 @@
  * What every persistent connection of a client has, whatever its protocol: its session in the core, its quotas and the expiry of
  * its token. A subclass encodes what the session sends.
  */
+
 import { NewestValues } from '../../core/session/newest-values.js';
 import type { Session } from '../../core/session/session.js';
 import type { SessionRequest, SessionSink } from '../../core/session/types.js';
@@ -12,6 +13,7 @@ import type { Access } from '../auth/authenticator.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
 import type { ClientBacklog } from '../transports/backlog.js';
+import { closeCodeOf } from '../transports/frames.js';
 import { HEARTBEAT_TICKS, type Pingable } from '../transports/pinger.js';
 import { SocketWriter } from '../transports/socket-writer.js';
 import type { TokenBearer } from '../transports/token-expiry.js';
@@ -61,8 +63,6 @@ export abstract class ClientConnection
   protected abstract writeEntry(entry: Entry): void;
   protected abstract writeMessage(message: ServerMessage): void;
   protected abstract sendHeartbeat(): void;
-  /** Closes the connection, and tells the client why. */
-  protected abstract closeWith(error: HalodError): void;
 
   /** @throws HalodError `bad-position` */
   protected openSession(access: Access, place: SessionPlace, address = this.allowance?.address ?? ''): Session {
@@ -125,6 +125,11 @@ export abstract class ClientConnection
   /** An unexpected error in a request of this client, or in writing to it. */
   onUnexpectedError(error: unknown): void {
     this.end(CLOSE.internal, `internal: ${this.context.boundary.handleError(error).message}`);
+  }
+
+  /** Closes the connection, and tells the client why. */
+  protected closeWith(error: HalodError): void {
+    this.end(closeCodeOf(error), error.message);
   }
 
   /** Closes the connection on the node's own initiative. */

@@ -12,7 +12,7 @@ import type { Access } from '../auth/authenticator.js';
 import { publishAs } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
 import { answerOf } from './publish.js';
-import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom } from './request.js';
+import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
 import { destroy, endWithTimeout } from './respond.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
 import type { SocketKeeper } from './sockets.js';
@@ -228,8 +228,4 @@ function tryRead(body: Buffer, { mistakes }: NodeContext): PublishCall | null {
   } catch {
     return null;
   }
-}
-
-function joined(chunks: readonly Buffer[]): Buffer {
-  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
 }

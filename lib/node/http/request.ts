@@ -144,23 +144,18 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
   checkBodyHeaders(request.headers);
   const announced = announcedBytes(request);
   return new Promise((resolve, reject) => {
-    // most bodies arrive in one chunk, which needs neither an array nor a copy
-    let first: Buffer | null = null;
-    let more: Buffer[] | null = null;
+    const chunks: Buffer[] = [];
     let bytes = 0;
     const onData = (chunk: Buffer): void => {
       bytes += chunk.length;
       if (announced === 0) for (const quota of quotas) quota.spend(0, chunk.length);
       if (bytes > LIMITS.clientFrameBytesMax) refuse(tooLarge());
       else if (announced === 0 && quotas.some((quota) => quota.debtWithout(1, bytes) > 0)) refuse(rateError());
-      else if (first === null) first = chunk;
-      else if (more === null) more = [chunk];
-      else more.push(chunk);
+      else chunks.push(chunk);
     };
     const onEnd = (): void => {
-      const body = first === null ? Buffer.alloc(0) : more === null ? first : Buffer.concat([first, ...more]);
       try {
-        resolve(bodyText(body));
+        resolve(bodyText(joined(chunks)));
       } catch {
         reject(new HalodError('bad-json', 'the body is not valid UTF-8'));
       }
@@ -175,6 +170,11 @@ export function readBody(request: IncomingMessage, quotas: readonly Quota[] = []
       reject(new HalodError('bad-request', 'the connection was closed before the whole body had arrived')),
     );
   });
+}
+
+/** Most bodies arrive in one chunk, which needs no copy. */
+export function joined(chunks: readonly Buffer[]): Buffer {
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
 }
 
 /** @throws HalodError `too-large`, `unsupported-media-type` */

@@ -9,14 +9,14 @@ import type { StreamPositions } from '../../core/session/stream-positions.js';
 import { isStartWord } from '../../wire/after.js';
 import type { After, PresenceRequest, ServerMessage } from '../../wire/client.js';
 import type { Entry } from '../../wire/entry.js';
-import { CLOSE, type HalodError } from '../../wire/errors.js';
+import { CLOSE } from '../../wire/errors.js';
 import type { Access } from '../auth/authenticator.js';
 import { ClientConnection } from '../gate/connection.js';
 import { SSE_HEADERS, SSE_START } from '../http/event-source.js';
 import { endWithTimeout } from '../http/respond.js';
 import type { Allowance } from '../limits/quotas.js';
 import type { NodeContext } from '../node-context.js';
-import { closeCodeOf, frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
+import { frameOf, jsonOf, jsonOfMessage, positionOf, sseBlock, streamFrame } from './frames.js';
 
 export interface StreamRequest {
   readonly framing: 'sse' | 'ndjson';
@@ -159,10 +159,6 @@ export class StreamConnection extends ClientConnection {
 
   shutDown(): void {
     this.end(CLOSE.draining, 'this node is stopping');
-  }
-
-  protected closeWith(error: HalodError): void {
-    this.end(closeCodeOf(error), error.message);
   }
 
   override onUnexpectedError(error: unknown): void {

@@ -10,7 +10,6 @@ import { TIMEOUTS } from '../../../wire/timeouts.js';
 import type { Access, Credentials } from '../../auth/authenticator.js';
 import { ExpiredToken } from '../../auth/tokens.js';
 import { allowReading, checkMayRead } from '../../gate/requests.js';
-import { closeCodeOf } from '../../transports/frames.js';
 import { type OpenedSocket, WebSocketConnection } from '../../transports/websocket.js';
 import { VERSION } from '../../version.js';
 import { obey } from './api/connection-requests.js';
@@ -303,10 +302,6 @@ export class CentrifugoConnection extends WebSocketConnection<ProtocolCommand> i
     this.logEnd(code, reason);
     const why = code < 4_000 ? { code, reason } : disconnectOf(code);
     super.close(why.code, why.reason);
-  }
-
-  protected closeWith(error: HalodError): void {
-    this.end(closeCodeOf(error), error.message);
   }
 
   protected override socketClosed(): void {
