@@ -213,19 +213,21 @@ export class Node extends AppCalls {
       }
       await this.#listeners.prepare(this.#context, { accept: (ws, request) => this.#links.accept(ws, request) });
     } catch (error) {
-      await this.#disk?.close();
-      await this.#listeners.close();
-      // if the identity was refused quickly, the port is opened only now
-      listening.then(() => this.#listeners.close()).catch(() => undefined);
-      this.#pinger.stop();
-      this.#accessControl.stop();
+      await this.#undoStart(listening);
       if (this.#stopping !== null) return;
       throw error;
     }
-    if (this.#stopping === null) return this.#startCore();
-    // `close` ran during the start, before these were open
+    return this.#stopping === null ? this.#startCore() : this.#undoStart(listening);
+  }
+
+  /** Closes what a start has opened, if it has failed, or if `close` ran before that was open. */
+  async #undoStart(listening: Promise<unknown>): Promise<void> {
+    await this.#disk?.close();
+    await this.#listeners.close();
+    // if the identity was refused quickly, the port is opened only now
+    listening.then(() => this.#listeners.close()).catch(() => undefined);
+    this.#pinger.stop();
     this.#accessControl.stop();
-    await this.#disk.close();
   }
 
   /** Hands over slots and clients, leaves the cluster, and stops. */

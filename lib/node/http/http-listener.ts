@@ -85,6 +85,8 @@ export class HttpListener {
     const server = this.#netServer;
     return new Promise((resolve, reject) => {
       server.once('error', reject);
+      // Node never calls back if the server is closed while it looks up the host
+      server.once('close', () => reject(new Error('the node was closed before it listened')));
       // exclusive, because with `--workers` each process needs a port of its own
       server.listen({ port, host: bareAddress(host), exclusive: true, backlog: LIMITS.listenBacklog }, () => {
         server.off('error', reject);

@@ -144,6 +144,8 @@ export class ServerMount {
     // Node only emits `upgrade` if there is a listener
     server.on('upgrade', ignore);
     return () => {
+      // a second call would remove the listener of another node on this server
+      if (hasEnded) return;
       hasEnded = true;
       server.off('upgrade', ignore);
       // otherwise another library has wrapped `emit` since, and still calls this one

@@ -4,6 +4,7 @@ import { createServer, type Socket } from 'node:net';
 import { LIMITS } from '../../wire/limits.js';
 
 interface PortUser {
+  readonly state: string;
   acceptSocket(socket: Socket): void;
   once(event: 'closed', listener: () => void): unknown;
 }
@@ -12,5 +13,6 @@ interface PortUser {
 export async function sharePort(node: PortUser, host: string, port: number): Promise<void> {
   const server = createServer({ noDelay: true }, (socket) => node.acceptSocket(socket));
   await once(server.listen({ port, host: host.replace(/^\[|\]$/g, ''), backlog: LIMITS.listenBacklog }), 'listening');
-  node.once('closed', () => server.close());
+  if (node.state === 'left') server.close();
+  else node.once('closed', () => server.close());
 }

@@ -1,0 +1,45 @@
+/** A node that is closed while it opens a port leaves none open. */
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import test from 'ava';
+import { completeOptions } from '../../lib/config/complete.js';
+import { Core } from '../../lib/core/node.js';
+import { coreOptions } from '../../lib/node/core-options.js';
+import { Node } from '../../lib/node/node.js';
+import { startNode, within } from './running.js';
+import { unusedPort } from './starting.js';
+
+/** Rejects if the port is taken. */
+async function checkFree(host: string, port: number): Promise<void> {
+  const server = createServer();
+  await once(server.listen(port, host), 'listening');
+  await once(server.close(), 'close');
+}
+
+const MOMENTS: Readonly<Record<string, (node: Node) => Promise<void>>> = {
+  'at once': (node) => node.close(),
+  // `localhost` is resolved in another thread
+  'while its host is resolved': (node) => new Promise((resolve) => process.nextTick(resolve)).then(() => node.close()),
+  'a turn later': (node) => nextTurn().then(() => node.close()),
+};
+
+for (const [when, close] of Object.entries(MOMENTS)) {
+  test.serial(`the start of a node that is closed ${when} ends, and its ports are free`, async (t) => {
+    const [host, port, adminPort] = ['localhost', await unusedPort(), await unusedPort()];
+    const options = completeOptions({ host, port, adminHost: host, adminPort });
+    const node = new Node(options, (complete, identity, url, ports) => {
+      return new Core(coreOptions(complete, identity, url), ports);
+    });
+    await within(Promise.all([node.start(), close(node)]), 'the end of the start');
+    await t.notThrowsAsync(checkFree(host, port));
+    await t.notThrowsAsync(checkFree(host, adminPort));
+  });
+}
+
+test.serial('a closed node keeps no port that it is asked to share', async (t) => {
+  const [node, port] = [await startNode(t), await unusedPort()];
+  await node.close();
+  await node.share('127.0.0.1', port);
+  await t.notThrowsAsync(checkFree('127.0.0.1', port));
+});
