@@ -2,6 +2,7 @@
  * Output of commands: short lines and aligned tables, with colours only on a terminal. With --json every line on stdout is
  * one JSON object. Control characters in text from elsewhere are escaped and never reach the terminal.
  */
+import { stripVTControlCharacters as plain } from 'node:util';
 import { describeFailure } from './failure.js';
 
 const COLOURS = {
@@ -78,12 +79,6 @@ export function formatTable(titles: readonly string[], rows: readonly (readonly 
       .join('  ')
       .trimEnd();
   return [colour('dim', line(head)), ...rows.map(line)];
-}
-
-/** Removes colour codes. */
-export function plain(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the codes that `colour` adds
-  return text.replace(/\u001b\[\d+m/g, '');
 }
 
 /** 12345 → 12,345 */

@@ -1,10 +1,11 @@
 /** `halod top`: shows a cluster in the terminal and refreshes it until Ctrl-C; with --json it prints one line per refresh. */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { stripVTControlCharacters as plain } from 'node:util';
 import { isLive } from '../core/membership/types.js';
 import { readDurationMs } from './arguments.js';
 import { CommandError } from './failure.js';
-import { colour, plain, printJson } from './output.js';
+import { colour, printJson } from './output.js';
 import { RateMeter, type Rates } from './rates.js';
 import { authorization, type ClusterAnswer, type CommonOptions, getCluster } from './request.js';
 import { formatStatus } from './status.js';

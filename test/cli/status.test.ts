@@ -1,7 +1,7 @@
 /** What `halod status` and `halod top` show about nodes that are gone. */
 
+import { stripVTControlCharacters as plain } from 'node:util';
 import test from 'ava';
-import { plain } from '../../lib/cli/output.js';
 import type { ClusterAnswer, ClusterNode } from '../../lib/cli/request.js';
 import { formatStatus } from '../../lib/cli/status.js';
 import type { NodeId } from '../../lib/wire/ids.js';
