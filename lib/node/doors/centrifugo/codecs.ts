@@ -11,7 +11,10 @@ import { readProtobuf, writeProtobuf } from './protobuf.js';
 import { publicationOf, toJson } from './publication.js';
 import { COMMAND, type FieldType, type ProtocolCommand, type ProtocolReply, REPLY } from './schema.js';
 
-export abstract class ProtocolCodec {
+export class ProtocolCodec {
+  /** @throws HalodError */
+  readonly read: (frame: Buffer) => readonly ProtocolCommand[];
+  readonly frameOf: (reply: ProtocolReply) => ClientFrame;
   /** The entry whose frames are cached. All readers of a channel get an entry one after the other. */
   #entry: Entry | undefined;
   /** By offset, which differs only between readers that know different logs of the channel. */
@@ -19,9 +22,10 @@ export abstract class ProtocolCodec {
   #offset: number | undefined;
   #frame: ClientFrame = '';
 
-  /** @throws HalodError */
-  abstract read(frame: Buffer): readonly ProtocolCommand[];
-  abstract frameOf(reply: ProtocolReply): ClientFrame;
+  constructor(read: ProtocolCodec['read'], frameOf: ProtocolCodec['frameOf']) {
+    this.read = read;
+    this.frameOf = frameOf;
+  }
 
   /** The hot path. */
   publicationFrameOf(entry: Entry, offset: number | undefined): ClientFrame {
@@ -36,31 +40,18 @@ export abstract class ProtocolCodec {
   }
 }
 
-class JsonCodec extends ProtocolCodec {
-  read(frame: Buffer): readonly ProtocolCommand[] {
-    if (!isUtf8(frame)) throw new HalodError('bad-json', 'the frame is not UTF-8');
-    const commands = parseCommands(frame, 2);
-    checkMessageCount(commands.length);
-    return commands.map((command) => checked(command, COMMAND) as ProtocolCommand);
-  }
-
-  frameOf(reply: ProtocolReply): ClientFrame {
-    return webSocketTextFrame(toJson(reply));
-  }
+function readJson(frame: Buffer): readonly ProtocolCommand[] {
+  if (!isUtf8(frame)) throw new HalodError('bad-json', 'the frame is not UTF-8');
+  const commands = parseCommands(frame, 2);
+  checkMessageCount(commands.length);
+  return commands.map((command) => checked(command, COMMAND) as ProtocolCommand);
 }
 
-class ProtobufCodec extends ProtocolCodec {
-  read(frame: Buffer): readonly ProtocolCommand[] {
-    return readProtobuf(frame, COMMAND);
-  }
-
-  frameOf(reply: ProtocolReply): ClientFrame {
-    return webSocketBinaryFrame(writeProtobuf(reply, REPLY));
-  }
-}
-
-export const JSON_CODEC = new JsonCodec();
-export const PROTOBUF_CODEC = new ProtobufCodec();
+export const JSON_CODEC = new ProtocolCodec(readJson, (reply) => webSocketTextFrame(toJson(reply)));
+export const PROTOBUF_CODEC = new ProtocolCodec(
+  (frame) => readProtobuf(frame, COMMAND),
+  (reply) => webSocketBinaryFrame(writeProtobuf(reply, REPLY)),
+);
 
 /** Returns the known fields of a JSON value. A field that is null counts as absent. @throws HalodError if one has another type */
 function checked(value: unknown, type: FieldType): unknown {
