@@ -31,12 +31,18 @@ export function* visitChannels(
   }
 }
 
+interface Cursor {
+  readonly channel: Channel;
+  readUpTo: number;
+  /** Where the next entry was in the channel. It moves if retention removes an earlier one. */
+  index: number;
+}
+
 export class PatternBacklog {
   /** The backlog ends with this stamp. */
   readonly upTo: number;
   readonly #store: ChannelStore;
-  /** The channels, each with the stamp up to which it has been read. */
-  readonly #cursors: { readonly channel: Channel; readUpTo: number }[] = [];
+  readonly #cursors: Cursor[] = [];
   /** Indexes of `#cursors`, by the stamp of the next item when it was last looked up. Retention may only have raised that. */
   readonly #queue = new NodeQueue();
 
@@ -55,7 +61,7 @@ export class PatternBacklog {
   /** Call it once, before `read`. */
   find(selection: Selection, after: number): Generator<number, void> {
     return visitChannels(this.#store, selection, after, (channel) =>
-      this.#enqueue(this.#cursors.push({ channel, readUpTo: after }) - 1),
+      this.#enqueue(this.#cursors.push({ channel, readUpTo: after, index: 0 }) - 1),
     );
   }
 
@@ -91,14 +97,22 @@ export class PatternBacklog {
 
   /** The stamp of the channel's next item; infinity if there is none. A gap has the stamp of the last entry that it stands for. */
   #nextStamp(index: number): number {
-    const { channel, readUpTo } = this.#cursors[index]!;
+    const cursor = this.#cursors[index]!;
+    const { channel, readUpTo } = cursor;
     if (readUpTo >= this.upTo) return Number.POSITIVE_INFINITY;
     if (channel.removedStamp > readUpTo) return Math.min(channel.removedStamp, this.upTo);
-    const { entries } = this.#store;
-    const address = channel.at(entries.indexOfStamp(channel, readUpTo + 1));
-    return address === undefined ? Number.POSITIVE_INFINITY : entries.stampOf(address);
+    const hasMoved = cursor.index > 0 && this.#stampAt(channel, cursor.index - 1) > readUpTo;
+    if (hasMoved || this.#stampAt(channel, cursor.index) <= readUpTo)
+      cursor.index = this.#store.entries.indexOfStamp(channel, readUpTo + 1);
+    return this.#stampAt(channel, cursor.index);
   }
 
+  #stampAt(channel: Channel, index: number): number {
+    const address = channel.at(index);
+    return address === undefined ? Number.POSITIVE_INFINITY : this.#store.entries.stampOf(address);
+  }
+
+  /** Call it right after `#nextStamp` has returned this stamp. */
   #take(index: number, stamp: number): PatternItem[] {
     const cursor = this.#cursors[index]!;
     const { channel, readUpTo } = cursor;
@@ -108,7 +122,8 @@ export class PatternBacklog {
       return [{ stamp, rank: rank + RANKS.notStored, channel: channel.name, gap: channel.removalReason }];
     const store = this.#store;
     const items: PatternItem[] = [];
-    for (const address of store.entries.between(channel, stamp, stamp)) {
+    while (this.#stampAt(channel, cursor.index) === stamp) {
+      const address = channel.at(cursor.index++)!;
       const item = store.entries.at(address).isDuplicate ? null : storedItem(store, channel, address, { stamp, rank });
       if (item !== null) items.push(item);
     }

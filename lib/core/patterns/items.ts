@@ -1,6 +1,7 @@
 /** Makes and measures the items that readers of many channels get. */
 import type { Entry } from '../../wire/entry.js';
 import { lengthOf, viewOf } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
@@ -11,6 +12,8 @@ const ITEM_BYTES = 400;
 const SLOTS_MAX = 0x1_0000;
 /** An entry at its own stamp has its slot as its rank. Other items add one of these, so that no two have the same place. */
 export const RANKS = { notStored: SLOTS_MAX, late: 2 * SLOTS_MAX, ofAll: 3 * SLOTS_MAX } as const;
+
+const copyReader = new EntryReader();
 
 export function slotOfPlace({ rank }: PatternPlace): number {
   return rank % SLOTS_MAX;
@@ -26,11 +29,12 @@ export function storedItem(
   store: ChannelStore,
   channel: Channel,
   address: number,
-  place: PatternPlace,
+  { stamp, rank }: PatternPlace,
 ): PatternItem | null {
   const entry = store.entryAt(channel, address);
   if (entry.isErased && entry.tagged?.key === undefined) return null;
-  return itemOf(place, entry.toEntry(entry.log, channel.name, ''));
+  const copy = copyReader.read(Buffer.from(viewOf(entry)), 0);
+  return { stamp, rank, channel: channel.name, entry: copy.toEntry(copy.log, channel.name, '') };
 }
 
 export function bytesOfItem({ entry }: PatternItem): number {
