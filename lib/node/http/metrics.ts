@@ -1,4 +1,4 @@
-/** `GET /metrics`: the node's metrics as Prometheus text. prom-client is loaded with the first request. */
+/** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { ChannelStats } from '../../core/api.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
@@ -98,6 +98,8 @@ export class Metrics {
 
   constructor(context: NodeContext) {
     this.#context = context;
+    // loading it stops the process for tens of milliseconds, which no client notices now; a failure shows at the first request
+    import('prom-client').catch(() => undefined);
   }
 
   /** The text and its content type. */
