@@ -9,7 +9,7 @@ import type { History } from './queries.js';
 export const PATTERN_WAIT_S = 4;
 
 /** The least time between a reader's pages. A page costs a node as much as tens of messages, so a busy pattern comes in larger ones. */
-export const PATTERN_PACE_MS = 25;
+export const PATTERN_PACE_MS = 50;
 
 /** Without `match` it asks about one channel; with it, `channel` is ''. */
 export type PageQuestion = Pick<ClientMessageOf<'history'>, 'channel' | 'match' | 'after' | 'wait'>;
