@@ -1,7 +1,7 @@
 /** Reads entries, and checks those that come from peers or from disk. entry-bytes.ts has their layout, and writes them. */
 import { type BufferWithSlices, isLogId, isPublisher, malformed } from './bytes.js';
 import type { Data } from './client.js';
-import { type Entry, messageIdOf, withoutData } from './entry.js';
+import { type Entry, messageIdOf, type NewMessage, withoutData } from './entry.js';
 import { BACK_AT, createEntry, NO_PLACE, PLACE_BYTES, STAMPS_PER_MS, TAG_FOLLOWS } from './entry-bytes.js';
 import {
   DATA_IS_ASCII,
@@ -366,15 +366,26 @@ export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
 
 /** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
 export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
+  return checkNames(reader.toEntry(checkPlace(bytes, channel), channel, others));
+}
+
+/** Like `readDelivered`, for an entry that is kept as bytes. */
+export function checkDelivered(bytes: Buffer, channel: string): Buffer {
+  checkPlace(bytes, channel);
+  checkNames(reader);
+  return bytes;
+}
+
+/** Returns the entry's log. */
+function checkPlace(bytes: Buffer, channel: string): LogId {
   if (reader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
   const { log } = reader;
-  if (!isLogId(log) || !reader.isOfChannel(channel)) malformed('place');
-  return checkNames(reader.toEntry(log, channel, others));
+  return isLogId(log) && reader.isOfChannel(channel) ? log : malformed('place');
 }
 
 let checkedPublisher = '';
 
-function checkNames(entry: Entry): Entry {
+function checkNames<E extends Omit<NewMessage, 'data'>>(entry: E): E {
   const { channel, user, explicitId, publisher, seq } = entry;
   if (isLongerThan(channel, LIMITS.channelBytesMax) || isLongerThan(user, LIMITS.userBytesMax)) malformed('names');
   if (isLongerThan(explicitId, LIMITS.messageIdBytesMax) || !Number.isSafeInteger(seq)) malformed('id');

@@ -3,9 +3,7 @@
  * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
  */
 import type { GapReason } from './client.js';
-import type { Entry } from './entry.js';
-import { viewOf } from './entry-head.js';
-import { readDelivered } from './entry-reader.js';
+import { checkDelivered } from './entry-reader.js';
 import { ERRORS, type ErrorCode } from './errors.js';
 import { bool, bytes, fail, list, text, uint } from './fields.js';
 import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
@@ -18,10 +16,13 @@ export const PATTERNS_FROM = 160;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_PATTERNS = 3;
 
-/** What a reader of many channels gets: an entry, or a gap. The `channel` of a gap is '' if it may concern any of them. */
+/**
+ * What a reader of many channels gets: an entry, or a gap. The `channel` of a gap is '' if it may concern any of them. Thousands of
+ * items wait at a time, so an entry stays in its `bytes`, which cost the garbage collector far less than its fields.
+ */
 export type PatternItem = PatternPlace & { readonly channel: string } & (
-    | { readonly entry: Entry; readonly gap?: undefined }
-    | { readonly entry?: undefined; readonly gap: GapReason }
+    | { readonly bytes: Buffer; readonly gap?: undefined }
+    | { readonly bytes?: undefined; readonly gap: GapReason }
   );
 
 /** The channels that match one pattern or, with `isLiteral`, those with one of these names. */
@@ -45,14 +46,9 @@ const item: Field<PatternItem> = {
     if (typeof content === 'number')
       return { stamp, rank, channel: name, gap: GAP_REASONS[content] ?? fail('no such reason') };
     // a copy, because an item may be kept for much longer than its frame
-    return { stamp, rank, channel: name, entry: readDelivered(Buffer.from(bytes(content)), name, '') };
+    return { stamp, rank, channel: name, bytes: checkDelivered(Buffer.from(bytes(content)), name) };
   },
-  write: ({ stamp, rank, channel, entry, gap }) => [
-    stamp,
-    rank,
-    channel,
-    entry === undefined ? GAP_REASONS.indexOf(gap) : viewOf(entry),
-  ],
+  write: (item) => [item.stamp, item.rank, item.channel, item.bytes ?? GAP_REASONS.indexOf(item.gap)],
 };
 
 const note: Field<Note> = {

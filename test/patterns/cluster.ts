@@ -3,6 +3,7 @@ import type { ResultCallback } from '../../lib/core/api.js';
 import type { ChannelsOptions } from '../../lib/core/channel/options.js';
 import type { WorkBatch } from '../../lib/core/groups/calls.js';
 import type { Core } from '../../lib/core/node.js';
+import { entryOf } from '../../lib/core/patterns/items.js';
 import type { PatternPage } from '../../lib/core/patterns/reads.js';
 import { HalodError } from '../../lib/wire/errors.js';
 import type { PatternItem } from '../../lib/wire/patterns.js';
@@ -15,7 +16,7 @@ export const matching = (pattern: string) => ({ names: [pattern], isLiteral: fal
 
 /** The data of each message, and `gap in <channel>` for each gap. */
 export const shown = (items: readonly PatternItem[]): unknown[] =>
-  items.map(({ entry, channel }) => (entry === undefined ? `gap in ${channel}` : JSON.parse(entry.data as string)));
+  items.map((item) => (item.gap ? `gap in ${item.channel}` : JSON.parse(entryOf(item)!.data as string)));
 
 export class PatternCluster extends KeyedCluster {
   constructor(count: number, channels: Partial<ChannelsOptions> = {}) {

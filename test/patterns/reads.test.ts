@@ -1,5 +1,6 @@
 /** A reader of a pattern has only a position, and gets each message of each matching channel once. */
 import test from 'ava';
+import { entryOf } from '../../lib/core/patterns/items.js';
 import type { PatternStatePage } from '../../lib/core/patterns/questions.js';
 import type { PatternPage } from '../../lib/core/patterns/reads.js';
 import { formatPlace } from '../../lib/wire/pattern-position.js';
@@ -137,7 +138,7 @@ test('a read after a deletion has none of the text, although its node had fetche
   t.deepEqual(shown(cluster.read('order:*', position).items), ['secret']);
   cluster.send('id', { channel: 'order:1', kind: 'deletion' });
   t.deepEqual(
-    cluster.readAll('order:*', position).items.map(({ entry }) => entry?.kind),
+    cluster.readAll('order:*', position).items.map((item) => entryOf(item)?.kind),
     ['deletion'],
   );
 });

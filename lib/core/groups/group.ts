@@ -12,6 +12,7 @@ import { formatPlace, parsePlace } from '../../wire/pattern-position.js';
 import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ClusterClock } from '../clock.js';
+import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
 import type { PublishRouter } from '../routing/publish-router.js';
@@ -46,7 +47,7 @@ interface Call {
 
 export class Group {
   readonly #ports: GroupPorts;
-  readonly #name: string;
+  readonly #setAsideChannel: string;
   readonly #storage: GroupStorage;
   readonly #settings: GroupSettings;
   readonly #ledger: GroupLedger;
@@ -70,7 +71,7 @@ export class Group {
 
   constructor(ports: GroupPorts, name: string, storage: GroupStorage, settings: GroupSettings, saved: SavedLedger) {
     this.#ports = ports;
-    this.#name = name;
+    this.#setAsideChannel = setAsideChannelOf(name);
     this.#storage = storage;
     this.#settings = settings;
     this.#ledger = new GroupLedger(saved);
@@ -216,21 +217,22 @@ export class Group {
   }
 
   /** Workers get gaps, and the stored messages that users and apps have published. */
-  #isWork({ channel, entry }: PatternItem): boolean {
-    if (channel === setAsideChannelOf(this.#name)) return false;
+  #isWork(item: PatternItem): boolean {
+    if (item.channel === this.#setAsideChannel) return false;
+    const entry = fieldsOf(item);
     if (entry === undefined) return true;
-    const { kind, data, repeats } = entry;
-    return repeats === undefined && (kind === undefined || (kind === 'end' && data !== 'null'));
+    return !entry.isRepeat && (entry.kind === undefined || (entry.kind === 'end' && !entry.isNull));
   }
 
   #setAside(task: Task): void {
     if (this.#beingSetAside.has(task)) return;
     this.#beingSetAside.add(task);
-    const { stamp, rank, channel, entry, gap } = task.item;
+    const { stamp, rank, channel, gap } = task.item;
+    const entry = entryOf(task.item);
     const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
     const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
     const data = fits ? whole : entryJson({ ...entry!, data: 'null' });
-    const message = { channel: setAsideChannelOf(this.#name), user: '', publisher: '', seq: 0, data };
+    const message = { channel: this.#setAsideChannel, user: '', publisher: '', seq: 0, data };
     const done = ({ ok }: { readonly ok: boolean }): void => {
       this.#beingSetAside.delete(task);
       if (!ok) return;

@@ -6,7 +6,7 @@ import { idToDelete } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
-import { bytesOfItem, slotOfPlace } from '../patterns/items.js';
+import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 const REACH = 4_000;
@@ -120,7 +120,7 @@ export class GroupLedger {
   /** `items`: all that follow `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
   add(items: readonly PatternItem[], end: PatternPlace, isWork: (item: PatternItem) => boolean): void {
     for (const item of items) {
-      if (item.entry?.kind === 'deletion') this.#dropDeleted(item);
+      if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
       const record = comparePlaces(item, this.#upTo) > 0 ? { tries: 0, lease: null } : this.#takeRecordOf(item);
       if (record === undefined || !isWork(item)) continue;
       const task = { item, tries: record.tries, dueAt: 0, lease: record.lease };
@@ -165,11 +165,12 @@ export class GroupLedger {
     return records.some(isMissing) ? { tries: 0, lease: null } : undefined;
   }
 
-  #dropDeleted({ channel, entry: deletion }: PatternItem): void {
-    const id = idToDelete(deletion!);
-    const isDeleted = ({ item: { entry }, lease }: Task): boolean =>
-      entry?.channel === channel && lease === null && (id === null || id === (entry.replaces ?? entry.id));
-    this.#remove(new Set(this.#tasks.filter(isDeleted)));
+  #dropDeleted(deletion: PatternItem): void {
+    const id = idToDelete(fieldsOf(deletion)!);
+    const waiting = this.#tasks.filter(({ item, lease }) => item.channel === deletion.channel && lease === null);
+    const isDeleted = ({ item }: Task): boolean =>
+      item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
+    this.#remove(new Set(waiting.filter(isDeleted)));
   }
 
   #remove(tasks: ReadonlySet<Task>): void {

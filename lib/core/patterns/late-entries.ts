@@ -7,7 +7,7 @@ import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { Copies } from '../channel/copies.js';
 import type { ChannelStore } from '../channel/store.js';
-import { RANKS, slotOfPlace, storedItem } from './items.js';
+import { fieldsOf, RANKS, slotOfPlace, storedItem } from './items.js';
 import type { PatternNotes } from './notes.js';
 import type { Selection } from './selection.js';
 
@@ -83,7 +83,7 @@ export class LateEntries {
       return isRetry ? [] : [{ ...place, channel: name, gap: channel?.removalReason ?? 'size' }];
     const item = storedItem(store, channel!, address, place);
     if (item === null) return [];
-    if (isRetry || item.entry!.kind !== 'deletion') return [item];
+    if (isRetry || !fieldsOf(item)!.isDeletion) return [item];
     // a reader would apply a late deletion to the newer messages that it has
     return [{ stamp: place.stamp, rank: slotOfPlace(place) + RANKS.notStored, channel: name, gap: 'reset' }, item];
   }

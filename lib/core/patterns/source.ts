@@ -7,7 +7,7 @@ import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
 import type { Channels } from '../channel/channels.js';
 import { ruleOf } from '../channel/options.js';
 import { PatternBacklog } from './backlog.js';
-import { bytesOfItem, RANKS } from './items.js';
+import { bytesOfItem, fieldsOf, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
 import type { Selection } from './selection.js';
 
@@ -51,7 +51,7 @@ export class PatternSource {
 
   /** Notes an item that was just delivered. `isLate`: it comes at another place (late-entries.ts). */
   add(item: PatternItem, isLate: boolean): void {
-    if (item.entry?.kind === 'deletion' && !this.isOverrun) this.#deletions.push(item);
+    if (fieldsOf(item)?.isDeletion && !this.isOverrun) this.#deletions.push(item);
     if (isLate || item.stamp <= this.#recentAfter) return;
     this.#recent.push(item);
     this.#recentBytes += bytesOfItem(item);

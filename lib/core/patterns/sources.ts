@@ -81,7 +81,7 @@ export class PatternSources {
       const isStored = entry.kind !== 'ephemeral';
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
       const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
-      const item = itemOf({ stamp, rank: isStored ? slot : slot + RANKS.notStored }, entry);
+      const item = itemOf({ stamp, rank: isStored ? slot : slot + RANKS.notStored }, channel, entry);
       for (const stream of streams) stream.source.add(item, isLate);
     }
     this.#wake(streams);

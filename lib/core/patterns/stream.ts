@@ -7,7 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice, PatternItem, PatternMessageOf } from '../../wire/patterns.js';
-import { RANKS } from './items.js';
+import { entryOf, RANKS } from './items.js';
 import type { PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
 
@@ -172,7 +172,7 @@ export class PatternStream {
     items.sort(comparePlaces);
     // several nodes may report the same gap, or the same retry of a late entry
     const isRepeat = (item: PatternItem, i: number): boolean =>
-      i > 0 && comparePlaces(item, items[i - 1]!) === 0 && item.entry?.id === items[i - 1]!.entry?.id;
+      i > 0 && comparePlaces(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
     const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
     const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
     window.append(

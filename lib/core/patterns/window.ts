@@ -1,10 +1,9 @@
 /** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
-import { idToDelete, withoutData } from '../../wire/entry.js';
-import { stampOf, stampOfVersion } from '../../wire/entry-head.js';
+import { idToDelete } from '../../wire/entry.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { PatternItem } from '../../wire/patterns.js';
 import { Deque } from '../memory/deque.js';
-import { bytesOfItem } from './items.js';
+import { bytesOfItem, fieldsOf, itemOf } from './items.js';
 
 const PAGE_BYTES = 1024 * 1024;
 
@@ -63,7 +62,9 @@ export class ItemWindow {
     }
   }
 
-  addDeletion({ channel, entry, stamp }: PatternItem): void {
+  addDeletion(item: PatternItem): void {
+    const { channel, stamp } = item;
+    const entry = fieldsOf(item);
     const id = entry && idToDelete(entry);
     if (id === undefined) return;
     const name = `${channel}\n${id ?? ''}`;
@@ -97,13 +98,14 @@ export class ItemWindow {
 
   /** Null if the item's message was deleted. A deleted value stays without its data, because it removes its key. */
   #withoutDeleted(item: PatternItem): PatternItem | null {
-    const { entry, channel } = item;
-    if (entry === undefined || entry.kind === 'deletion') return item;
-    const stamp = entry.version === undefined ? stampOf(entry) : stampOfVersion(entry.version);
-    const ids = ['', entry.replaces ?? entry.repeats ?? entry.id];
-    if (!ids.some((id) => stamp < (this.#deletions.get(`${channel}\n${id}`) ?? 0))) return item;
-    return entry.key === undefined
-      ? null
-      : { ...item, entry: { ...withoutData(entry), kind: 'erased' }, gap: undefined };
+    const entry = fieldsOf(item);
+    if (entry === undefined || entry.isDeletion) return item;
+    const isDeletedBy = (id: string): boolean =>
+      entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
+    if (!isDeletedBy('') && !isDeletedBy(entry.deletedAs)) return item;
+    if (entry.tagged?.key === undefined) return null;
+    const erased = { ...itemOf(item, item.channel, entry), via: item.via };
+    fieldsOf(erased)!.erase();
+    return erased;
   }
 }

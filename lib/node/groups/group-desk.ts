@@ -2,6 +2,7 @@
 import type { ResultCallback } from '../../core/api.js';
 import type { GroupCalls, GroupStatus, WorkBatch } from '../../core/groups/calls.js';
 import type { Core } from '../../core/node.js';
+import { entryOf } from '../../core/patterns/items.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
 import { Consumer, type GroupLink, waitAtMost } from '../../wire/consumer.js';
 import type { Entry } from '../../wire/entry.js';
@@ -57,9 +58,9 @@ export class GroupDesk {
     });
     const messages: Entry[] = [];
     const gaps: GroupGap[] = [];
-    for (const { channel, entry, gap } of batch.items)
-      if (entry === undefined) gaps.push({ channel: channel || null, reason: gap });
-      else messages.push(entry);
+    for (const item of batch.items)
+      if (item.gap === undefined) messages.push(entryOf(item)!);
+      else gaps.push({ channel: item.channel || null, reason: item.gap });
     return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
   }
 

@@ -1,10 +1,10 @@
 /** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
 import type { ClientAccess } from '../../core/access/revocations.js';
+import { entryOf } from '../../core/patterns/items.js';
 import type { PatternStatePage } from '../../core/patterns/questions.js';
 import type { PatternPage } from '../../core/patterns/reads.js';
 import type { PatternGap } from '../../wire/client.js';
 import { HistoryMessage } from '../../wire/codec-client.js';
-import type { Entry } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkPattern, type PageAnswer } from '../../wire/pattern-pages.js';
@@ -69,20 +69,20 @@ export async function readPage(
   const shown: HistoryMessage[] = [];
   const gaps: PatternGap[] = [];
   for (const item of items) {
-    const { channel, entry, gap } = item;
+    const { channel, gap } = item;
     if (channel !== '' && !allowed.has(channel)) continue;
-    if (entry === undefined) gaps.push({ channel, reason: gap, position: formatPlace(item) });
-    else shown.push(messageOf(item, entry));
+    if (gap !== undefined) gaps.push({ channel, reason: gap, position: formatPlace(item) });
+    else shown.push(messageOf(item));
   }
   context.stats.deliveries += shown.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
   return { messages: shown, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
 }
 
-function messageOf(item: PatternItem, entry: Entry): HistoryMessage {
+function messageOf(item: PatternItem): HistoryMessage {
   let message = messages.get(item);
   if (message === undefined) {
-    message = new HistoryMessage(entry, formatPlace(item));
+    message = new HistoryMessage(entryOf(item)!, formatPlace(item));
     messages.set(item, message);
   }
   return message;

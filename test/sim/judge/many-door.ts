@@ -2,6 +2,7 @@
 import type { ResultCallback } from '../../../lib/core/api.js';
 import type { WorkBatch } from '../../../lib/core/groups/calls.js';
 import type { Core } from '../../../lib/core/node.js';
+import { entryOf } from '../../../lib/core/patterns/items.js';
 import type { PatternPage } from '../../../lib/core/patterns/reads.js';
 import { wireMessageOf } from '../../../lib/wire/codec-client.js';
 import { formatPlace } from '../../../lib/wire/pattern-position.js';
@@ -17,7 +18,7 @@ const PAGE_ITEMS = 20;
 const matching = (match: string) => ({ names: [match], isLiteral: false });
 
 function seen(item: PatternItem): SeenItem {
-  const events = item.entry === undefined ? [{ type: 'gap' } as const] : eventsOf(wireMessageOf(item.entry));
+  const events = item.gap ? [{ type: 'gap' } as const] : eventsOf(wireMessageOf(entryOf(item)!));
   return { channel: item.channel, position: formatPlace(item), events };
 }
 
