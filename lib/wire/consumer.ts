@@ -19,7 +19,7 @@ const FAILURES_TO_REPORT = 5;
 export interface GroupLink {
   put(settings: object): Promise<unknown>;
   next(request: { limit: number | undefined; wait: number }, signal: AbortSignal): Promise<GroupBatch>;
-  ack(request: { receipt: string; done: number[]; failed: number[] }): Promise<unknown>;
+  ack(request: { receipt: string; done: number[] | undefined; failed: number[] }): Promise<unknown>;
 }
 
 export class Consumer {
@@ -31,6 +31,8 @@ export class Consumer {
   readonly #ended: Promise<void>;
   readonly #abort = new AbortController();
   #isClosing = false;
+  /** The next batch is fetched while the last one is being acknowledged. It never rejects. */
+  #acknowledged: Promise<unknown> | undefined;
 
   /** It is in the set `open` until it has ended. */
   constructor(
@@ -54,6 +56,7 @@ export class Consumer {
       .catch((error: HalodError) => {
         if (!this.#isClosing) this.#report(new HalodError(error.code, `the worker has stopped: ${error.message}`));
       })
+      .finally(() => this.#acknowledged)
       .finally(() => open.delete(this));
     open.add(this);
   }
@@ -120,9 +123,12 @@ export class Consumer {
       this.#report(new HalodError('timeout', `the handler is too slow for a lease of ${lease} s`), messages[i]);
     }
     running.clear();
-    await this.#retry(() => this.#link.ack({ receipt, done, failed }), beganAt + leaseMs).catch((error: HalodError) =>
+    const request = { receipt, done: done.length === messages.length ? undefined : done, failed };
+    const acknowledged = this.#retry(() => this.#link.ack(request), beganAt + leaseMs).catch((error: HalodError) =>
       this.#report(new HalodError(error.code, `messages are not acknowledged, and may come again: ${error.message}`)),
     );
+    await this.#acknowledged;
+    this.#acknowledged = acknowledged;
   }
 
   async #onGap(gap: GroupGap): Promise<void> {
