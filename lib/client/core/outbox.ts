@@ -50,7 +50,7 @@ const MESSAGE_KEY = /^halod:(\d+):/;
 const LOOK_MS = 1_000;
 /** An attempt must reach the owner before it can forget the id of the first one. */
 const RETRY_WITHIN_MS = TIMEOUTS.idTtlMs - TIMEOUTS.publishDeadlineMs;
-const OUTCOME_KEPT_MS = 3_600_000;
+export const OUTCOME_KEPT_MS = 3_600_000;
 const IN_FLIGHT_MAX = 32;
 
 export class Outbox {

@@ -2,6 +2,7 @@
  * Two users who share a browser with an outbox. They write in two tabs, reload and close them, and take turns to log in. What
  * becomes of a message whose page is gone is read from the storage.
  */
+import { OUTCOME_KEPT_MS } from '../../../lib/client/core/outbox.js';
 import { LAST_USER_KEY, type OutboxStorage } from '../../../lib/client/core/saved-message.js';
 import type { SeededRandom } from '../world-random.js';
 import type { WriteAnswer } from './callers.js';
@@ -119,7 +120,11 @@ export class OutboxUsers extends MemoryStorage {
       outcome: 'unknown',
     };
     this.#history.writes.push(write);
-    page.write(write, (result) => this.#pages[tab] === page && answer(write, result));
+    page.write(write, (result) => {
+      // the outcome that another tab has saved is gone if this one has slept for too long
+      const hasOverslept = this.#ports.now() > write.returnedAt + OUTCOME_KEPT_MS;
+      if (this.#pages[tab] === page && !hasOverslept) answer(write, result);
+    });
   }
 
   #close(tab: number): void {
