@@ -154,6 +154,7 @@ export class Owner {
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
     const refusedByState = this.#refusalByState(request.entry, slot);
+    if (refusedByState === KEY_EXISTS) return this.#refuseClaim(request, channel, now);
     if (refusedByState !== null) return request.done(refusedByState);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(
@@ -161,6 +162,17 @@ export class Owner {
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
       now,
     );
+  }
+
+  /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
+  #refuseClaim(request: EntryRequest, channel: Channel | undefined, now: number): void {
+    const { entries, keys } = this.#store;
+    const { stamp } = keys.of(request.entry.channel)!.newestOf(request.entry.key!)!;
+    const [address] = channel === undefined ? [] : entries.between(channel, stamp, stamp);
+    if (address === undefined || entries.isDelivered(channel!, address)) return request.done(KEY_EXISTS);
+    const { entry, firstTriedAt } = request;
+    const done = (result: AppendResult): void => request.done(result.ok ? KEY_EXISTS : result);
+    this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
   }
 
   /** An earlier attempt may be stored on a previous owner that is away, and then it turns up when that node returns. */
