@@ -27,8 +27,8 @@ export class PatternNotes {
   readonly #requests: PatternRequests;
   readonly #stamps: Map<string, number>;
   #isSent = true;
-  /** The table under which this node has last closed a stamp, and the members that were away in it. */
-  #closedUnder: { readonly iteration: string; readonly away: readonly NodeId[] } | null = null;
+  /** The iteration of the table under which this node has last closed a stamp. */
+  #closedUnder: string | undefined;
   /** Members that may have stored messages of their own, or may have had all copies of a slot, while this node closed stamps. */
   readonly #apart = new Set<NodeId>();
 
@@ -47,9 +47,22 @@ export class PatternNotes {
     return Math.max(0, ...[...this.#stamps].flatMap(([name, stamp]) => (harmless.has(name) ? [] : stamp)));
   }
 
+  /** This node is about to close a stamp for a reader. */
   onRead(now: number): void {
-    const stamp = this.#channels.store.stampAt(now);
+    const { store } = this.#channels;
+    const stamp = store.stampAt(now);
     if (stamp > (this.#stamps.get(READ) ?? 0)) this.#raise(READ, stamp + READ_AHEAD);
+    this.#noteAway(store.options.acks, now);
+  }
+
+  /** If this many members are away, readers get a gap for what only those may have, once for each. */
+  #noteAway(count: number, now: number): void {
+    const { copies, store } = this.#channels;
+    const { away } = copies;
+    if (away.length < count) return;
+    const names = away.map((id) => `${nameOf(copies.peer(id))} away`).filter((name) => !this.#stamps.has(name));
+    if (names.length > 0) store.closed.take(store.stampAt(now));
+    for (const name of names) this.#raise(name, store.closed.floor);
   }
 
   /** This node has given a late entry a place with this stamp. */
@@ -74,7 +87,7 @@ export class PatternNotes {
   flush(now: number): void {
     if (this.#stamps.size === 0) return;
     const { copies } = this.#channels;
-    const isNewTable = this.#closedUnder?.iteration !== copies.table?.iteration;
+    const isNewTable = this.#closedUnder !== copies.table?.iteration;
     if (isNewTable && this.#requests.owners().includes(copies.self.id) && this.#channels.areAllReadable(now))
       this.#closeUnderNewTable(now);
     if (this.#isSent) return;
@@ -88,12 +101,11 @@ export class PatternNotes {
   #closeUnderNewTable(now: number): void {
     const { copies, store } = this.#channels;
     const { away, mayBeSplit } = copies;
-    const mayLackSlots = away.length >= store.options.copies;
-    const hasLostSlots = mayLackSlots && away.some((id) => this.#closedUnder?.away.includes(id) === false);
     const returned = this.#requests.owners().filter((id) => this.#apart.delete(id));
-    if (hasLostSlots || returned.length > 0) this.#raise(MISSED, store.closed.take(store.stampAt(now)));
-    if (mayLackSlots || mayBeSplit) for (const id of away) this.#apart.add(id);
-    this.#closedUnder = { iteration: copies.table!.iteration, away };
+    if (returned.length > 0) this.#raise(MISSED, store.closed.take(store.stampAt(now)));
+    if (mayBeSplit || away.length >= store.options.copies) for (const id of away) this.#apart.add(id);
+    this.#noteAway(store.options.copies, now);
+    this.#closedUnder = copies.table!.iteration;
     this.#channels.closeStamps(0, now);
   }
 

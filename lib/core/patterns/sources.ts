@@ -111,7 +111,6 @@ export class PatternSources {
     const stream = this.#streams.get(`${from} ${id}`);
     if (stream === undefined || this.#waiting.has(stream)) return this.#requests.refuse(from, req);
     stream.pulledAt = this.#parts.slices.now;
-    this.#notes.onRead(stream.pulledAt);
     this.#waiting.set(stream, { request, closed: null });
     this.#parts.core.requestFlush();
   }
@@ -161,6 +160,7 @@ export class PatternSources {
         continue;
       }
       if (pull.closed === null) {
+        this.#notes.onRead(now);
         pull.closed = channels.closeStamps(pull.request.closeAt, now);
         stream.source.onClosed(pull.closed);
         stream.isAwake = false;
