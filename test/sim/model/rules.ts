@@ -296,6 +296,9 @@ class Judge {
       if (isUntraceable && this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       if ([...screen.keys()].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
+      // an edit goes with its message, which the other side of a split may have deleted before it
+      const isOfDeleted = (message: Write): boolean => edits(write, message) && channel.mayBeDeleted(message, NEVER);
+      if (this.#isDivided(write) && channel.writes.some(isOfDeleted)) continue;
       // the library drops an edit that arrives after a newer one
       if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
       const later = [...received.keys()].find(
