@@ -41,7 +41,7 @@ export class Deduplicator {
   #idsForgottenAt = 0;
   #producers = 0;
   /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
-  #forgottenSeenAt = 0;
+  #forgottenSeenAt = Number.NEGATIVE_INFINITY;
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
   /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
