@@ -203,7 +203,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: SubscribeOptions): Subscription;
   subscribe(channel: string | ChannelPattern, options: SubscribeOptions = {}): Subscription | PatternSubscription {
-    if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel.match, options);
+    if (typeof channel === 'object' && channel) return this.#subscribeToPattern(channel, options);
     checkChannel(channel);
     if (channel.includes('*')) void this.#loadPatterns().then((part) => part?.hintAtPatterns(channel));
     checkOptions(options, ['after', 'last', 'presence', 'state']);
@@ -229,10 +229,10 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
     return shared.subscribe(after, isIndependent, options.state);
   }
 
-  #subscribeToPattern(match: string, options: PatternOptions): PatternSubscription {
+  #subscribeToPattern(pattern: ChannelPattern, options: PatternOptions): PatternSubscription {
     this.#startingPatterns++;
-    return new PatternSubscription(match, async (subscription) =>
-      (await this.#loadPatterns())?.runPattern(subscription, options, {
+    return new PatternSubscription(pattern.match, async (subscription) =>
+      (await this.#loadPatterns())?.runPattern(subscription, pattern, options, {
         client: this,
         core: this.#core,
         query: (request) => this.#query(request, true),

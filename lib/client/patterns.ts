@@ -1,13 +1,18 @@
 /** Connects a subscription to a pattern with its client. Only pages that read a pattern load this code. */
 import type { WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
-import { checkPattern, PATTERN_PACE_MS, type PageAnswer, type PageQuestion } from '../wire/pattern-pages.js';
+import {
+  checkPattern,
+  checkPatternOptions,
+  PATTERN_PACE_MS,
+  type PageAnswer,
+  type PageQuestion,
+} from '../wire/pattern-pages.js';
 import { type PatternHost, PatternReader, pause } from '../wire/pattern-reader.js';
 import type { PatternOptions } from '../wire/queries.js';
 import type { ClientCore } from './core/core.js';
 import { CLIENT_LIMITS } from './core/limits.js';
 import type { ClientState } from './core/ports.js';
-import { checkOptions } from './options.js';
 import type { PatternSubscription } from './pattern-subscription.js';
 
 export { hintAtPatterns } from '../wire/pattern-pages.js';
@@ -34,6 +39,7 @@ const counts = new WeakMap<object, number>();
 
 export function runPattern(
   subscription: PatternSubscription,
+  pattern: object,
   options: PatternOptions,
   calls: PatternCalls,
 ): PatternReader {
@@ -70,7 +76,7 @@ export function runPattern(
     return on.call(subscription, event, listener as never);
   };
   try {
-    checkOptions(options, ['after', 'state']);
+    checkPatternOptions(pattern, options);
     checkPattern(subscription.match);
     if (counts.get(client)! > CLIENT_LIMITS.patternsMax)
       throw new HalodError('too-many', `a client may read at most ${CLIENT_LIMITS.patternsMax} patterns`);

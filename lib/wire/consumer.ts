@@ -4,8 +4,10 @@ import type { WireMessage } from './client.js';
 import { HalodError } from './errors.js';
 import type { ConsumeOptions, GroupBatch, GroupChannels, GroupGap, WorkHandler } from './groups.js';
 import { warnOfMisspellings } from './misspelling.js';
+import { hintAtPatterns } from './pattern-pages.js';
 import { ceilingMs } from './retry.js';
 
+const OPTIONS = ['lease', 'limit', 'onGap', 'onError'];
 const WAIT_S = 10;
 /** Shares of the lease: handlers begin only in the first, and count as failed if they still run after the second. */
 const BEGIN_SHARE = 0.1;
@@ -45,7 +47,11 @@ export class Consumer {
   ) {
     if (typeof handler !== 'function' || typeof reads !== 'object')
       throw new HalodError('bad-request', 'call it as consume(name, { match } or { channels }, handler)');
-    warnOfMisspellings(Object.keys(options), ['lease', 'limit', 'onGap', 'onError']);
+    if (options.limit !== undefined && !(Number.isInteger(options.limit) && options.limit > 0))
+      throw new HalodError('bad-request', 'limit must be a whole number above 0');
+    warnOfMisspellings(Object.keys(options), OPTIONS, `consume takes ${OPTIONS.join(', ')}`);
+    if ('channels' in reads && Array.isArray(reads.channels))
+      for (const name of reads.channels) hintAtPatterns(`${name}`);
     this.#name = name;
     this.#link = link;
     this.#handler = handler as WorkHandler;

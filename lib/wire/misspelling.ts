@@ -39,12 +39,16 @@ function shortened(name: string, count: number): string[] {
 const seen = new Set<string>();
 const SEEN_MAX = 1_000;
 
-/** For the options of a call in the application's own process. Each misspelling is logged once. */
-export function warnOfMisspellings(names: readonly string[], known: readonly string[]): void {
+/**
+ * For the options of a call in the application's own process. Each misspelling is logged once. With `advice`, so is any other unknown
+ * name, for calls where an ignored option would go unnoticed.
+ */
+export function warnOfMisspellings(names: readonly string[], known: readonly string[], advice?: string): void {
   for (const name of names) {
     if (known.includes(name) || seen.has(name + known) || seen.size >= SEEN_MAX) continue;
     seen.add(name + known);
     const meant = meantName(name, known);
-    if (meant !== undefined) console.warn('halod: %s', `the option ${name} is ignored; did you mean ${meant}?`);
+    const help = meant === undefined ? advice : `did you mean ${meant}?`;
+    if (help !== undefined) console.warn('halod: %s', `the option ${name} is ignored; ${help}`);
   }
 }

@@ -24,6 +24,19 @@ export function checkPattern(match: unknown): asserts match is string {
   checkName(match, PUBLIC_LIMITS.channelBytesMax, 'bad-channel', 'match');
 }
 
+let hasWarnedOfOptions = false;
+
+/** Warns of the first call with options that have no effect, because a reader whose `after` is ignored skips messages without a gap. */
+export function checkPatternOptions(pattern: object, options: object): void {
+  const ignored = [
+    ...Object.keys(pattern).filter((name) => name !== 'match'),
+    ...Object.keys(options).filter((name) => name !== 'after' && name !== 'state'),
+  ];
+  if (hasWarnedOfOptions || ignored.length === 0) return;
+  hasWarnedOfOptions = true;
+  console.warn('halod: %s', `a pattern ignores ${ignored.join(', ')}; call subscribe({ match }, { after, state })`);
+}
+
 export function comparePositions(a: string, b: string): number {
   return comparePlaces(parsePlace(a), parsePlace(b));
 }

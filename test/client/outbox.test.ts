@@ -186,3 +186,8 @@ test('a damaged entry is reported and removed, and the keys of the app stay', (t
   t.is(new Tab(browser).storageErrors.length, 1);
   t.deepEqual([...browser.items.keys()], ['theme']);
 });
+
+test('a storage whose length is a method is reported, because its saved messages would never be sent', (t) => {
+  const browser = Object.defineProperty(new Browser(), 'length', { value: () => 0 });
+  t.regex(String(new Tab(browser).storageErrors), /like localStorage/);
+});

@@ -124,6 +124,9 @@ export class Outbox {
   #look(now: number): void {
     const storage = this.#storage;
     this.#lookAt = now + LOOK_MS;
+    // otherwise saved messages would never be found, or be taken for damaged
+    if (typeof storage.length !== 'number' || typeof (storage.getItem(LAST_USER_KEY) ?? '') !== 'string')
+      throw new TypeError('an outbox needs a number `length` and synchronous methods, like localStorage');
     const keys = Array.from({ length: storage.length }, (_, i) => storage.key(i) ?? '')
       .filter((key) => MESSAGE_KEY.test(key))
       .sort((a, b) => numberOf(a) - numberOf(b) || (a < b ? -1 : 1));

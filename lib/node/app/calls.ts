@@ -23,7 +23,7 @@ import type {
 import { LIMITS } from '../../wire/limits.js';
 import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
-import { checkPattern, hintAtPatterns } from '../../wire/pattern-pages.js';
+import { checkPattern, checkPatternOptions, hintAtPatterns } from '../../wire/pattern-pages.js';
 import { parsePlace } from '../../wire/pattern-position.js';
 import type {
   ChannelPattern,
@@ -211,7 +211,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** The same. The compiler needs an overload without `D` to call the method on a `Client | Node`. */
   subscribe(channel: string, options?: StartOptions): AppSubscription;
   subscribe<D>(channel: string | ChannelPattern, options: PatternOptions & Pick<StartOptions, 'last'> = {}) {
-    if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel.match, options);
+    if (typeof channel === 'object' && channel !== null) return this.#subscribeToPattern<D>(channel, options);
     warnOfMisspellings(Object.keys(options), ['after', 'last']);
     const { last, after = 'now' } = options;
     checkChannel(channel);
@@ -240,8 +240,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return this.groupDesk.consume(name, reads, handler, options, () => this.#ready);
   }
 
-  #subscribeToPattern<D>(match: string, options: PatternOptions): AppPatternSubscription<D> {
-    warnOfMisspellings(Object.keys(options), ['after', 'state']);
+  #subscribeToPattern<D>(pattern: ChannelPattern, options: PatternOptions): AppPatternSubscription<D> {
+    const { match } = pattern;
+    checkPatternOptions(pattern, options);
     checkPattern(match);
     const { after = 'now' } = options;
     if (after !== 'now' && after !== 'start') parsePlace(after);
