@@ -291,11 +291,11 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
-      const hadNothing = ![...received.keys()].some((other) => other.calledAt <= write.calledAt);
-      const isUntraceable = hadNothing || this.#isDivided(write);
-      if (isUntraceable && this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
+      // docs/guarantees.md: an empty channel is forgotten after a day
+      if (this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
-      if ([...screen.keys()].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
+      const removals = channel.writes.filter((other) => other !== write && other.kind === 'remove');
+      if ([...screen.keys(), ...removals].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
       // an edit goes with its message, which the other side of a split may have deleted before it
       const isOfDeleted = (message: Write): boolean => edits(write, message) && channel.mayBeDeleted(message, NEVER);
       if (this.#isDivided(write) && channel.writes.some(isOfDeleted)) continue;
