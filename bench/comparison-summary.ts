@@ -1,22 +1,23 @@
 /** The figures that a user feels first, each as a ratio of halod to one other system: a table and a chart for the manual. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { type Cell, type Comparison, type ComparisonJob, figuresOf, ratioOf } from './comparison.js';
+import { type Cell, type Comparison, type ComparisonJob, figuresOf } from './comparison.js';
 import { type Chart, drawChart } from './harness/chart.js';
 import { table } from './harness/report.js';
 import { median, printed } from './harness/stats.js';
 import { centrifugo, centrifugoHistory } from './peers/centrifugo.js';
 import { halod, halodCentrifugo, halodOneCopy } from './peers/halod.js';
-import { nats } from './peers/nats.js';
+import { jetstream, nats } from './peers/nats.js';
 import { rawCluster } from './peers/raw-cluster.js';
-import { rawWs } from './peers/raw-ws.js';
 import { socketioSharded } from './peers/socketio.js';
 import type { ComparedSystem } from './peers/system.js';
 import { away } from './workloads/away.js';
+import { cold } from './workloads/cold.js';
 import { crash } from './workloads/crash.js';
 import { idle } from './workloads/idle.js';
 import { latency } from './workloads/latency.js';
 import { requests } from './workloads/requests.js';
 import { unicast } from './workloads/unicast.js';
+import { workers } from './workloads/workers.js';
 import type { Workload } from './workloads/workload.js';
 
 const PAGE = 'docs/performance.md';
@@ -37,34 +38,34 @@ interface Row {
 const HTTP = { title: 'HTTP publishes/s, one message each', workload: requests, key: 'requestsPerSecond' };
 const AWAY = { workload: away, other: centrifugoHistory };
 const UNICAST = { title: 'deliveries/s to 1,000 users', workload: unicast, key: 'perSecond' };
-const P50 = { title: 'p50 ms at 1,000/s', workload: latency, key: 'p50Ms' };
-const P99_QUIET = { title: 'p99 ms at 1,000/s', workload: latency, key: 'p99Ms' };
+const QUIET = { workload: cold, other: centrifugo };
+const P99_QUIET = { ...QUIET, title: 'p99 ms at 1,000/s, later', key: 'p99Ms' };
 const P99_BUSY = { title: 'p99 ms at 10,000/s', workload: latency, variant: 1, key: 'p99Ms' };
+const CRASH = { workload: crash, other: centrifugoHistory };
 
 const SAME_CLIENTS = { own: halodCentrifugo, other: centrifugoHistory };
 
 const ROWS: readonly Row[] = [
-  { ...HTTP, other: centrifugoHistory },
-  { ...HTTP, own: halodOneCopy, other: rawWs },
-  { ...AWAY, title: 'ms to catch up on 5 × 1,000 messages, the first time', key: 'recoveryMs' },
-  { ...AWAY, title: 'ms to catch up, later', key: 'laterMs' },
-  { ...P50, other: centrifugo },
-  { ...P50, other: rawCluster },
-  { ...P99_QUIET, title: 'p99 ms at 1,000/s, in the first seconds', key: 'earlyP99Ms', other: centrifugo },
-  { ...P99_QUIET, other: centrifugo },
-  { ...P99_QUIET, other: socketioSharded },
-  { ...P99_BUSY, title: 'p99 ms at 10,000/s, in the first seconds', key: 'earlyP99Ms', other: centrifugo },
-  { ...P99_BUSY, other: centrifugo },
-  { ...P99_BUSY, other: socketioSharded },
-  { title: 'new connections/s', workload: idle, key: 'connectsPerSecond', other: centrifugo },
-  { title: 'kB an idle connection', workload: idle, key: 'kBEach', other: centrifugo },
   { ...UNICAST, other: centrifugo },
   { ...UNICAST, other: nats },
   { ...UNICAST, other: rawCluster },
   { ...UNICAST, own: halodOneCopy, other: nats },
   { ...UNICAST, ...SAME_CLIENTS, title: `${UNICAST.title}, --centrifugo` },
-  { ...SAME_CLIENTS, title: 'kB an idle connection, --centrifugo', workload: idle, key: 'kBEach' },
-  { title: 'ms until all receive after a kill', workload: crash, key: 'allServedMs', own: halodOneCopy, other: halod },
+  { ...HTTP, other: centrifugoHistory },
+  { title: 'messages/s to two workers', workload: workers, key: 'perSecond', other: jetstream },
+  { ...QUIET, title: 'CPU µs a delivery at 1,000/s, in the first 10 s', key: 'firstMicros' },
+  { ...QUIET, title: 'CPU µs a delivery at 1,000/s, later', key: 'serverMicros' },
+  { ...QUIET, title: 'p99 ms at 1,000/s, in the first 10 s', key: 'firstP99Ms' },
+  P99_QUIET,
+  { ...P99_QUIET, other: socketioSharded },
+  { ...QUIET, title: 'p50 ms at 1,000/s, later', key: 'p50Ms' },
+  { ...P99_BUSY, other: centrifugo },
+  { ...P99_BUSY, other: socketioSharded },
+  { ...AWAY, title: 'ms to catch up on 5 × 1,000 messages, the first time', key: 'recoveryMs' },
+  { ...AWAY, title: 'ms to catch up, later', key: 'laterMs' },
+  { title: 'new connections/s', workload: idle, key: 'connectsPerSecond', other: centrifugo },
+  { title: 'kB an idle connection', workload: idle, key: 'kBEach', other: centrifugo },
+  { ...CRASH, title: 'ms until all receive after a kill', key: 'allServedMs' },
 ];
 
 function jobsOfRow({ workload, variant = 0, own = halod, other }: Row): ComparisonJob[] {
@@ -85,13 +86,13 @@ function measuredRows({ cells }: Comparison) {
       ),
     );
     if (both.includes(undefined)) return [];
-    const [own, other] = both.map((cell) => figuresOf(cell, row.key)) as [number[], number[]];
-    const ratio = ratioOf(own, other);
+    const [own, other] = both.map((cell) => median(figuresOf(cell, row.key))) as [number, number];
+    const ratio = own / other;
     const { better } = row.workload.columns.find(({ key }) => key === row.key)!;
     return {
       title: row.own === halodOneCopy ? `${row.title}, --copies 1` : row.title,
       peer: row.other.title,
-      medians: [median(own), median(other)] as const,
+      medians: [own, other] as const,
       ratio,
       lead: better === 'more' ? ratio : 1 / ratio,
       cells: both as Cell[],
@@ -113,7 +114,7 @@ export function summaryOf(comparison: Comparison): { readonly text: string; read
   });
   const text = [
     `${[...origins].join('; ')}.\nVersions: ${[...versions].join(', ')}.`,
-    'The ratio is halod ÷ the other, as the median of all rounds. It is bold where halod is behind.',
+    'Each figure is the median of all runs. The ratio is halod ÷ the other, and is bold where halod is behind.',
     table(['', 'halod', 'beside', 'the other', 'ratio'], lines),
   ].join('\n\n');
   const chart: Chart = {

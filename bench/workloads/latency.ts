@@ -8,10 +8,8 @@ import { oneUserPerChannel, type Workload } from './workload.js';
 /** With this rate the warm-up sends 40,000 messages, as many as 40 s at 1,000/s. */
 const WARM_UP_RATE = 8_000;
 const WARM_UP_MS = 5_000;
-/** More warm-up, at the rate to be measured. */
-const STEADY_RATE_MS = 1_500;
 /** Each rate takes other paths through the code. Until Node has compiled these, its compiler threads raise the p99. */
-const SETTLING_MS = { lowRate: 30_000, highRate: 10_000 } as const;
+const SETTLING_MS = { lowRate: 37_500, highRate: 17_500 } as const;
 
 export const latency: Workload = {
   name: 'latency',
@@ -20,7 +18,6 @@ export const latency: Workload = {
     { key: 'p50Ms', title: 'p50 ms', better: 'less' },
     { key: 'p99Ms', title: 'p99 ms', better: 'less' },
     { key: 'p999Ms', title: 'p99.9 ms', better: 'less' },
-    { key: 'earlyP99Ms', title: 'p99 ms in the first seconds', better: 'less' },
     { key: 'perSecond', title: 'delivered/s' },
     { key: 'serverMicros', title: 'server CPU µs per delivery', better: 'less' },
     { key: 'lateP99Ms', title: "delay of the generator's timer, p99 ms" },
@@ -37,10 +34,8 @@ export const latency: Workload = {
       await testbed.publisher.stop();
       await pause(500); // for messages that are still on their way
       await testbed.publisher.pace(rate);
-      await pause(STEADY_RATE_MS);
-      const early = await testbed.measure(seconds, 'each-reader');
       await pause(rate < WARM_UP_RATE ? SETTLING_MS.lowRate : SETTLING_MS.highRate);
-      return { ...(await testbed.measure(seconds, 'each-reader')), earlyP99Ms: early['p99Ms']! };
+      return testbed.measure(seconds, 'each-reader');
     },
   })),
 };
