@@ -80,3 +80,32 @@ test('a cluster in which no pattern is read keeps no notes', (t) => {
   cluster.rejoin();
   for (const { core } of cluster.live) t.is(core.channels.store.closed.notes.size, 0);
 });
+
+test('a reader that has passed late entries while their node was cut off still gets its gap when that node is back', (t) => {
+  const { cluster, owner, heir, during } = passLateEntry(3);
+  cluster.rejoin();
+  cluster.isolate(heir);
+  cluster.run(8_000);
+  cluster.read('order:*', 'now', owner);
+  cluster.rejoin();
+  t.true(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL));
+});
+
+test('two nodes that fail together cause one gap, also if another joins, and two that fail minutes apart none', (t) => {
+  for (const [apartMs, expected] of [
+    [0, [GAP_OF_ALL]],
+    [120_000, []],
+  ] as const) {
+    const cluster = new PatternCluster(5);
+    const { position } = cluster.read('order:*', 'now');
+    for (const node of cluster.live.slice(3)) {
+      cluster.kill(node);
+      cluster.run(apartMs);
+    }
+    cluster.run(5_000);
+    const page = cluster.readAll('order:*', position);
+    t.deepEqual(shown(page.items), [...expected]);
+    cluster.add();
+    t.deepEqual(shown(cluster.readAll('order:*', page.position).items), []);
+  }
+});

@@ -59,8 +59,8 @@ export class ClosedStamps {
     return this.#latest.owned.has(slot) ? this.#latest.stamp : (this.#earlier![slot] ?? 0);
   }
 
-  /** Returns whether a note was news. */
-  learn(notes: readonly Note[]): boolean {
+  /** Returns whether a note was added or raised. */
+  mergeNotes(notes: readonly Note[]): boolean {
     let isNews = false;
     for (const [name, stamp] of notes) {
       const hasRoom = this.notes.has(name) || this.notes.size < LIMITS.notesMax;

@@ -212,7 +212,7 @@ export class Receiver {
           this.#store.deduplicator.learnRemovedIds(facts.slot, facts.hashes);
         return;
       case 'notes':
-        this.#store.closed.learn(facts.notes);
+        this.#store.closed.mergeNotes(facts.notes);
         return;
       default:
         facts satisfies never;

@@ -7,106 +7,125 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Note } from '../../wire/push.js';
 import type { Channels } from '../channel/channels.js';
-import type { LivePeer } from '../channel/ports.js';
+import type { Membership } from '../membership/membership.js';
 import type { PatternRequests } from './requests.js';
 
-/** A pattern was read at about this stamp. */
+/** Patterns count as being read until this stamp. It is set `READ_AHEAD` into the future, so that it seldom changes. */
 const READ = 'read';
-/** Readers before this stamp may have missed entries that no node can name. */
-const MISSED = 'missed';
-/** The note `READ` is this far in the future, so that it seldom changes. */
 const READ_AHEAD = 3_600_000 * STAMPS_PER_MS;
+/** Readers before this stamp get a gap for all channels. */
+const MISSED = 'missed';
+/** Followed by a process: it has given late entries new places up to this stamp. */
+const LATE = 'late ';
+/** Followed by a process and its incarnation: it is decided whether this absence needs a gap. */
+const AWAY = 'away ';
+/** If nodes fail further apart, what the first one had was copied again in between. */
+const TOGETHER_MS = 60_000;
 
-/** The note of a process says up to which stamp it has given late entries new places. */
-function nameOf({ id, generation }: LivePeer): string {
-  return `${id} ${generation}`;
+export interface NoteParts {
+  readonly self: NodeId;
+  readonly channels: Channels;
+  readonly membership: Pick<Membership, 'get'>;
 }
 
 export class PatternNotes {
-  readonly #channels: Channels;
+  readonly #parts: NoteParts;
   readonly #requests: PatternRequests;
   readonly #stamps: Map<string, number>;
-  #isSent = true;
+  #hasUnsent = false;
   /** The iteration of the table under which this node has last closed a stamp. */
   #closedUnder: string | undefined;
   /** Members that may have stored messages of their own, or may have had all copies of a slot, while this node closed stamps. */
-  readonly #apart = new Set<NodeId>();
+  readonly #splitOff = new Set<NodeId>();
 
-  constructor(channels: Channels, requests: PatternRequests) {
-    this.#channels = channels;
+  constructor(parts: NoteParts, requests: PatternRequests) {
+    this.#parts = parts;
     this.#requests = requests;
-    this.#stamps = channels.store.closed.notes;
+    this.#stamps = parts.channels.store.closed.notes;
   }
 
-  /** Readers before this stamp get a gap for all channels. */
   get missedUpTo(): number {
-    const { copies } = this.#channels;
-    if (this.#stamps.size <= 1) return 0;
-    const owners = this.#requests.owners().map((id) => (id === copies.self.id ? copies.self : copies.peer(id)));
-    const harmless = new Set([READ, ...owners.map(nameOf)]);
-    return Math.max(0, ...[...this.#stamps].flatMap(([name, stamp]) => (harmless.has(name) ? [] : stamp)));
+    return this.#stamps.get(MISSED) ?? 0;
   }
 
   /** This node is about to close a stamp for a reader. */
   onRead(now: number): void {
-    const { store } = this.#channels;
+    const { store } = this.#parts.channels;
     const stamp = store.stampAt(now);
     if (stamp > (this.#stamps.get(READ) ?? 0)) this.#raise(READ, stamp + READ_AHEAD);
-    this.#noteAway(store.options.acks, now);
-  }
-
-  /** If this many members are away, readers get a gap for what only those may have, once for each. */
-  #noteAway(count: number, now: number): void {
-    const { copies, store } = this.#channels;
-    const { away } = copies;
-    if (away.length < count) return;
-    const names = away.map((id) => `${nameOf(copies.peer(id))} away`).filter((name) => !this.#stamps.has(name));
-    if (names.length > 0) store.closed.take(store.stampAt(now));
-    for (const name of names) this.#raise(name, store.closed.floor);
+    this.#judgeAbsences(store.options.acks, now);
+    const late = [...this.#stamps].filter(([name, upTo]) => name.startsWith(LATE) && upTo > this.missedUpTo);
+    if (late.length === 0) return;
+    // only owners are asked for pages, so the reader passes the late entries of all other processes
+    const ofOwners = new Set(this.#requests.owners().map((id) => LATE + this.#processOf(id)));
+    for (const [name, upTo] of late) if (!ofOwners.has(name)) this.#raise(MISSED, upTo);
   }
 
   /** This node has given a late entry a place with this stamp. */
   onLate(stamp: number): void {
-    this.#raise(nameOf(this.#channels.copies.self), stamp);
+    this.#raise(LATE + this.#processOf(this.#parts.self), stamp);
   }
 
   onNotes(notes: readonly Note[]): void {
-    if (this.#channels.store.closed.learn(notes)) this.#channels.writeNotes();
+    const { channels } = this.#parts;
+    if (channels.store.closed.mergeNotes(notes)) channels.writeNotes();
+  }
+
+  /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */
+  closeIfNewTable(now: number): void {
+    const { channels, self } = this.#parts;
+    const { copies, store } = channels;
+    if (this.#stamps.size === 0 || this.#closedUnder === copies.table?.iteration) return;
+    const owners = this.#requests.owners();
+    if (!owners.includes(self) || !channels.areAllReadable(now)) return;
+    const { away, mayBeSplit } = copies;
+    const returned = owners.filter((id) => this.#splitOff.delete(id));
+    if (returned.length > 0) this.#addGap(now);
+    if (mayBeSplit || away.length >= store.options.copies) for (const id of away) this.#splitOff.add(id);
+    this.#judgeAbsences(store.options.copies, now);
+    this.#closedUnder = copies.table!.iteration;
+    channels.closeStamps(0, now);
+  }
+
+  /** Adds a gap if at least `count` members have failed together. Each absence causes at most one. */
+  #judgeAbsences(count: number, now: number): void {
+    const { channels, membership } = this.#parts;
+    const away = channels.copies.away.flatMap((id) => membership.get(id) ?? []);
+    for (const { id, record, stateSince } of away) {
+      const name = `${AWAY}${this.#processOf(id)} ${record.incarnation}`;
+      if (this.#stamps.has(name)) continue;
+      const together = away.filter((other) => Math.abs(other.stateSince - stateSince) < TOGETHER_MS).length;
+      if (together >= count) this.#addGap(now);
+      // enough to have had all copies of an acknowledged message, which only matters if a pattern is read before they return
+      else if (together >= channels.store.options.acks) continue;
+      this.#raise(name, channels.store.stampAt(now));
+    }
+  }
+
+  #processOf(id: NodeId): string {
+    return `${id} ${this.#parts.membership.get(id)?.record.generation}`;
+  }
+
+  #addGap(now: number): void {
+    const { store } = this.#parts.channels;
+    this.#raise(MISSED, store.closed.take(store.stampAt(now)));
+  }
+
+  #raise(name: string, stamp: number): void {
+    if (this.#parts.channels.store.closed.mergeNotes([[name, stamp]])) this.#hasUnsent = true;
   }
 
   /** A table or a link has changed, so an owner may lack notes. */
   sendAgain(): void {
-    this.#isSent = false;
+    this.#hasUnsent = this.#stamps.size > 0;
   }
 
-  #raise(name: string, stamp: number): void {
-    if (this.#channels.store.closed.learn([[name, stamp]])) this.#isSent = false;
-  }
-
-  /** Call it at the end of each turn, before any pull is answered. */
-  flush(now: number): void {
-    if (this.#stamps.size === 0) return;
-    const { copies } = this.#channels;
-    const isNewTable = this.#closedUnder !== copies.table?.iteration;
-    if (isNewTable && this.#requests.owners().includes(copies.self.id) && this.#channels.areAllReadable(now))
-      this.#closeUnderNewTable(now);
-    if (this.#isSent) return;
-    this.#isSent = true;
-    this.#channels.writeNotes();
+  flush(): void {
+    if (!this.#hasUnsent) return;
+    this.#hasUnsent = false;
+    this.#parts.channels.writeNotes();
     const message = { type: 'pattern-notes', notes: [...this.#stamps] } as const;
-    for (const owner of this.#requests.owners()) if (owner !== copies.self.id) this.#requests.send(owner, message);
-  }
-
-  /** Earlier owners may have closed stamps for a reader that is not here now, so this node closes them too. */
-  #closeUnderNewTable(now: number): void {
-    const { copies, store } = this.#channels;
-    const { away, mayBeSplit } = copies;
-    const returned = this.#requests.owners().filter((id) => this.#apart.delete(id));
-    if (returned.length > 0) this.#raise(MISSED, store.closed.take(store.stampAt(now)));
-    if (mayBeSplit || away.length >= store.options.copies) for (const id of away) this.#apart.add(id);
-    this.#noteAway(store.options.copies, now);
-    this.#closedUnder = copies.table!.iteration;
-    this.#channels.closeStamps(0, now);
+    for (const owner of this.#requests.owners()) if (owner !== this.#parts.self) this.#requests.send(owner, message);
   }
 
   /** `oldest`: readers before this stamp get a gap anyway. */
@@ -114,8 +133,8 @@ export class PatternNotes {
     for (const [name, stamp] of this.#stamps) {
       const isTooMany = this.#stamps.size > LIMITS.notesMax / 2 && name !== READ && name !== MISSED;
       if (stamp < oldest || isTooMany) this.#stamps.delete(name);
-      if (stamp >= oldest && isTooMany) this.#raise(MISSED, stamp);
+      if (isTooMany && name.startsWith(LATE)) this.#raise(MISSED, stamp);
     }
-    for (const id of this.#apart) if (this.#apart.size > LIMITS.membersMax) this.#apart.delete(id);
+    for (const id of this.#splitOff) if (this.#splitOff.size > LIMITS.membersMax) this.#splitOff.delete(id);
   }
 }

@@ -4,7 +4,7 @@ import type { PatternMessage } from '../../wire/patterns.js';
 import { GroupCalls } from '../groups/calls.js';
 import type { GroupParts } from '../groups/group.js';
 import { Groups } from '../groups/groups.js';
-import { PatternNotes } from './notes.js';
+import { type NoteParts, PatternNotes } from './notes.js';
 import { PatternQuestions, type QuestionParts } from './questions.js';
 import { PatternReads, type ReadParts } from './reads.js';
 import { PatternRequests } from './requests.js';
@@ -21,10 +21,10 @@ export class Patterns {
   readonly #notes: PatternNotes;
   readonly #requests: PatternRequests;
 
-  constructor(parts: SourceParts & ReadParts & QuestionParts & GroupParts) {
+  constructor(parts: NoteParts & SourceParts & ReadParts & QuestionParts & GroupParts) {
     const requests = new PatternRequests(parts, (message) => this.onMessage(parts.self, message));
     this.#requests = requests;
-    this.#notes = new PatternNotes(parts.channels, requests);
+    this.#notes = new PatternNotes(parts, requests);
     this.sources = new PatternSources(parts, requests, this.#notes);
     this.reads = new PatternReads(parts, requests);
     this.questions = new PatternQuestions(parts, requests);

@@ -149,9 +149,13 @@ export class PatternSources {
 
   /** Answers the pulls that can be answered. Call it after the channels have delivered what is committed. */
   flush(now: number): void {
+    this.#notes.closeIfNewTable(now);
+    if (this.#waiting.size > 0 && this.#parts.channels.areAllReadable(now)) this.#answerPulls(now);
+    this.#notes.flush();
+  }
+
+  #answerPulls(now: number): void {
     const { channels, slices } = this.#parts;
-    this.#notes.flush(now);
-    if (this.#waiting.size === 0 || !channels.areAllReadable(now)) return;
     const uncommittedFrom = channels.oldestUncommittedStamp;
     for (const [stream, pull] of this.#waiting) {
       // another node may have owned the slots meanwhile
