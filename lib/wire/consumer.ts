@@ -33,8 +33,8 @@ export class Consumer {
   readonly #ended: Promise<void>;
   readonly #abort = new AbortController();
   #isClosing = false;
-  /** The next batch is fetched while the last one is being acknowledged. It never rejects. */
-  #acknowledged: Promise<unknown> | undefined;
+  /** The last batch's acknowledgement, which never rejects. The next batch is fetched meanwhile. */
+  #pendingAck: Promise<unknown> | undefined;
 
   /** It is in the set `open` until it has ended. */
   constructor(
@@ -45,7 +45,7 @@ export class Consumer {
     options: ConsumeOptions,
     open: Set<Consumer>,
   ) {
-    if (typeof handler !== 'function' || typeof reads !== 'object')
+    if (typeof handler !== 'function' || typeof reads !== 'object' || reads === null)
       throw new HalodError('bad-request', 'call it as consume(name, { match } or { channels }, handler)');
     if (options.limit !== undefined && !(Number.isInteger(options.limit) && options.limit > 0))
       throw new HalodError('bad-request', 'limit must be a whole number above 0');
@@ -62,7 +62,7 @@ export class Consumer {
       .catch((error: HalodError) => {
         if (!this.#isClosing) this.#report(new HalodError(error.code, `the worker has stopped: ${error.message}`));
       })
-      .finally(() => this.#acknowledged)
+      .finally(() => this.#pendingAck)
       .finally(() => open.delete(this));
     open.add(this);
   }
@@ -129,12 +129,15 @@ export class Consumer {
       this.#report(new HalodError('timeout', `the handler is too slow for a lease of ${lease} s`), messages[i]);
     }
     running.clear();
+    // without `done`, all messages count as done
     const request = { receipt, done: done.length === messages.length ? undefined : done, failed };
     const acknowledged = this.#retry(() => this.#link.ack(request), beganAt + leaseMs).catch((error: HalodError) =>
       this.#report(new HalodError(error.code, `messages are not acknowledged, and may come again: ${error.message}`)),
     );
-    await this.#acknowledged;
-    this.#acknowledged = acknowledged;
+    await this.#pendingAck;
+    this.#pendingAck = acknowledged;
+    // a late acknowledgement only counts while no worker asks for messages
+    if (performance.now() - beganAt > BEGIN_SHARE * leaseMs) await acknowledged;
   }
 
   async #onGap(gap: GroupGap): Promise<void> {
