@@ -3,10 +3,10 @@ import type { WireMessage } from '../wire/client.js';
 import { HalodError } from '../wire/errors.js';
 import {
   checkPattern,
-  checkPatternOptions,
   PATTERN_PACE_MS,
   type PageAnswer,
   type PageQuestion,
+  warnOfIgnoredOptions,
 } from '../wire/pattern-pages.js';
 import { type PatternHost, PatternReader, pause } from '../wire/pattern-reader.js';
 import type { PatternOptions } from '../wire/queries.js';
@@ -76,7 +76,7 @@ export function runPattern(
     return on.call(subscription, event, listener as never);
   };
   try {
-    checkPatternOptions(pattern, options);
+    warnOfIgnoredOptions(pattern, options);
     checkPattern(subscription.match);
     if (counts.get(client)! > CLIENT_LIMITS.patternsMax)
       throw new HalodError('too-many', `a client may read at most ${CLIENT_LIMITS.patternsMax} patterns`);

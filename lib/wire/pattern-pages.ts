@@ -27,11 +27,10 @@ export function checkPattern(match: unknown): asserts match is string {
 let hasWarnedOfOptions = false;
 
 /** Warns of the first call with options that have no effect, because a reader whose `after` is ignored skips messages without a gap. */
-export function checkPatternOptions(pattern: object, options: object): void {
-  const ignored = [
-    ...Object.keys(pattern).filter((name) => name !== 'match'),
-    ...Object.keys(options).filter((name) => name !== 'after' && name !== 'state'),
-  ];
+export function warnOfIgnoredOptions(pattern: object, options: object): void {
+  const others = (given: object, ...known: string[]): string[] =>
+    Object.entries(given).flatMap(([name, value]) => (value === undefined || known.includes(name) ? [] : name));
+  const ignored = [...others(pattern, 'match'), ...others(options, 'after', 'state')];
   if (hasWarnedOfOptions || ignored.length === 0) return;
   hasWarnedOfOptions = true;
   console.warn('halod: %s', `a pattern ignores ${ignored.join(', ')}; call subscribe({ match }, { after, state })`);

@@ -154,7 +154,7 @@ export class Owner {
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
     const refusedByState = this.#refusalByState(request.entry, slot);
-    if (refusedByState === KEY_EXISTS) return this.#refuseClaim(request, channel, now);
+    if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByState !== null) return request.done(refusedByState);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(
@@ -165,13 +165,14 @@ export class Owner {
   }
 
   /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
-  #refuseClaim(request: EntryRequest, channel: Channel | undefined, now: number): void {
+  #refuseClaimAfterCommit(request: EntryRequest, channel: Channel | undefined, now: number): void {
     const { entries, keys } = this.#store;
     const { stamp } = keys.of(request.entry.channel)!.newestOf(request.entry.key!)!;
     const [address] = channel === undefined ? [] : entries.between(channel, stamp, stamp);
     if (address === undefined || entries.isDelivered(channel!, address)) return request.done(KEY_EXISTS);
     const { entry, firstTriedAt } = request;
     const done = (result: AppendResult): void => request.done(result.ok ? KEY_EXISTS : result);
+    // it waits like a repeat of that value
     this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
   }
 

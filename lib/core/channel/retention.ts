@@ -96,7 +96,7 @@ export class Retention {
   #isFirstOlderThan(ageMs: number, channel: Channel, now: number): boolean {
     if (channel.length === 0) return false;
     const stampNow = this.#ports.timeAt(now) * STAMPS_PER_MS;
-    // this node's date may be wrong until it is compared, but an owner that has accepted an id again confirms that time
+    // until clocks are compared, only the reuse of an id proves that this much time has passed
     const surelyPassed = this.#ports.isTimeKnown()
       ? stampNow
       : Math.min(stampNow, this.#store.deduplicator.idUsedAgainAt(channel));

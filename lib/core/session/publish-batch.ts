@@ -21,8 +21,8 @@ export interface BatchPorts {
   onAnswered(outcomes: readonly PublishOutcome[]): void;
 }
 
-/** The messages after they have waited for the app. With its true age, one that was stored elsewhere and deleted meanwhile stays deleted. */
-export function aged(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
+/** Adds the wait for the app to each age, so that a slow attempt cannot bring back a message that was stored and deleted meanwhile. */
+export function withAddedAge(items: readonly PublishItem[], waitedMs: number): PublishItem[] {
   return items.map((item) => ({ ...item, ageMs: (item.ageMs ?? 0) + waitedMs }));
 }
 

@@ -23,7 +23,7 @@ import type {
 import { LIMITS } from '../../wire/limits.js';
 import { warnOfMisspellings } from '../../wire/misspelling.js';
 import { checkChannel, checkId, checkUser } from '../../wire/names.js';
-import { checkPattern, checkPatternOptions, hintAtPatterns } from '../../wire/pattern-pages.js';
+import { checkPattern, hintAtPatterns, warnOfIgnoredOptions } from '../../wire/pattern-pages.js';
 import { parsePlace } from '../../wire/pattern-position.js';
 import type {
   ChannelPattern,
@@ -242,7 +242,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
 
   #subscribeToPattern<D>(pattern: ChannelPattern, options: PatternOptions): AppPatternSubscription<D> {
     const { match } = pattern;
-    checkPatternOptions(pattern, options);
+    warnOfIgnoredOptions(pattern, options);
     checkPattern(match);
     const { after = 'now' } = options;
     if (after !== 'now' && after !== 'start') parsePlace(after);

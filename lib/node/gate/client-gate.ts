@@ -3,7 +3,7 @@
  * hook, charges the quotas and renews tokens, and keeps the order of the commands while it waits. A door turns its frames into
  * commands for `accept`, and each command into calls of `identify`, `request` and `renew`.
  */
-import { aged } from '../../core/session/publish-batch.js';
+import { withAddedAge } from '../../core/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
@@ -168,7 +168,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
         if (this.#waiting !== waiting) return;
         if (result instanceof HalodError) this.session?.refuse(message, result);
         else if (result.type !== 'publish') this.#perform(result);
-        else this.#perform({ ...result, messages: aged(result.messages, this.context.now() - arrivedAt) });
+        else this.#perform({ ...result, messages: withAddedAge(result.messages, this.context.now() - arrivedAt) });
       },
       (refusal) => this.closeWith(refusal),
     );

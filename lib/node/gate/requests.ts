@@ -1,7 +1,7 @@
 /** The gate for single requests, such as those over HTTP: who sends one, what it costs, and what it may read and publish. */
 import type { IncomingMessage } from 'node:http';
 import type { ClientAccess } from '../../core/access/revocations.js';
-import { aged, type BatchPorts, publishInSteps } from '../../core/session/publish-batch.js';
+import { type BatchPorts, publishInSteps, withAddedAge } from '../../core/session/publish-batch.js';
 import { COST_PER_TURN } from '../../core/slices.js';
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { ID_BYTES } from '../app/publish.js';
@@ -57,7 +57,7 @@ export function publishAs(access: Access, items: readonly PublishItem[], context
   const arrivedAt = context.now();
   publishChecks
     .check(access, items, new Turns())
-    .then((checked) => store(access, aged(checked, context.now() - arrivedAt), context, done))
+    .then((checked) => store(access, withAddedAge(checked, context.now() - arrivedAt), context, done))
     .catch((cause: unknown) => done(Array(items.length).fill({ error: boundary.handleError(cause).toBody() })));
 }
 

@@ -98,7 +98,7 @@ export class Metrics {
 
   constructor(context: NodeContext) {
     this.#context = context;
-    // loading it stops the process for tens of milliseconds, which no client notices now; a failure shows at the first request
+    // loading blocks for tens of milliseconds, so it is done before clients connect; a failure shows at the first request
     import('prom-client').catch(() => undefined);
   }
 

@@ -10,7 +10,7 @@ import type { MembershipTiming } from '../../../lib/core/membership/options.js';
 import type { Member } from '../../../lib/core/membership/types.js';
 import { Core } from '../../../lib/core/node.js';
 import { ALL_GRANTS } from '../../../lib/core/session/grants.js';
-import { aged } from '../../../lib/core/session/publish-batch.js';
+import { withAddedAge } from '../../../lib/core/session/publish-batch.js';
 import type { Session } from '../../../lib/core/session/session.js';
 import type { SessionSink } from '../../../lib/core/session/types.js';
 import type { AppendResult, Entry } from '../../../lib/core/types.js';
@@ -274,7 +274,8 @@ export class DeliveryNodeProgram implements Program {
     const hookMs = message.type === 'publish' ? (this.#options.hookMs?.() ?? 0) : 0;
     if (message.type === 'ping' || (hookMs === 0 && !this.#hooked.some((other) => other.key === key))) return false;
     const dueAt = Math.max(now + hookMs, this.#hooked.at(-1)?.dueAt ?? 0);
-    const later = message.type === 'publish' ? { ...message, messages: aged(message.messages, dueAt - now) } : message;
+    const later =
+      message.type === 'publish' ? { ...message, messages: withAddedAge(message.messages, dueAt - now) } : message;
     this.#hooked.push({ key, message: later, dueAt });
     return true;
   }
