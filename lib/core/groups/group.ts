@@ -4,7 +4,7 @@
  */
 import { entryJson } from '../../wire/codec-client.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import type { ErrorBody } from '../../wire/errors.js';
+import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isData } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -131,7 +131,13 @@ export class Group {
       for (const task of this.#ledger.exhausted) this.#setAside(task);
       this.#save();
     }
-    this.#read();
+    try {
+      this.#read();
+    } catch (error) {
+      // a wrong clock may have put the ledger's position into the future
+      if (!(error instanceof HalodError)) throw error;
+      this.end(error.toBody());
+    }
     yield COST.send * (1 + this.#waiting.length);
   }
 
