@@ -225,8 +225,7 @@ test('the state shows the committed value while a newer one waits for its copies
   cluster.set('a', 1);
   cluster.run(100);
   const owner = cluster.ownerOf('room');
-  cluster.dropsFramesSilently = true;
-  for (const other of cluster.live) if (other !== owner) cluster.cut(owner, other);
+  for (const other of cluster.live) if (other !== owner) cluster.kill(other);
   for (const key of ['a', 'b']) cluster.publish(owner, 'room', 2, undefined, undefined, { key });
   t.deepEqual(owner.core.channels.store.keys.count, 2);
   t.deepEqual(cluster.state(owner), { a: 1 });

@@ -16,7 +16,7 @@ import { type ReadResult, UNREADABLE } from './read-result.js';
 import { answerTo } from './remote-reads.js';
 
 export const QUERY_TIMES = {
-  /** How long a read waits at most for subscribers to get the messages published before it. */
+  /** How long a read waits for subscribers to get the messages published before it. Then it is tried again. */
   deliveryWaitMs: 500,
   /** How long a query waits for entries that its position names, but the owner lacks. Then its answer has a gap. */
   searchWaitMs: 1_500,
@@ -58,8 +58,8 @@ interface DelayedRead {
   readonly from: NodeId | null;
   readonly isDelivered: () => boolean;
   readonly deadlineAt: number;
-  /** Returns the number of bytes read. */
-  readonly answer: (now: number) => number;
+  /** `isBehind`: the wait has ended without the delivery. Returns the number of bytes read. */
+  readonly answer: (now: number, isBehind: boolean) => number;
 }
 
 type Read = Extract<RoutingMessage, { type: 'read' }>;
@@ -112,13 +112,13 @@ export class HistoryQueries {
 
   onRead(from: NodeId, m: Read, now: number): void {
     this.#parts.channels.hurry(this.#parts.placement.slotOf(m.channel), now);
-    this.#whenDelivered(from, m.channel, (readAt) => this.#answerRead(from, m, readAt), now);
+    this.#whenDelivered(from, m.channel, (readAt, isBehind) => this.#answerRead(from, m, readAt, isBehind), now);
   }
 
   /** Delays a read if needed: a client that reads history after its publish was answered must find the message there. */
   #whenDelivered(from: NodeId | null, channel: string, answer: DelayedRead['answer'], now: number): void {
     const isDelivered = this.#parts.localReads.deliveryCheck(channel);
-    if (isDelivered === null) answer(now);
+    if (isDelivered === null) answer(now, false);
     else this.#delayed.push({ from, isDelivered, deadlineAt: now + QUERY_TIMES.deliveryWaitMs, answer });
   }
 
@@ -136,14 +136,14 @@ export class HistoryQueries {
     let bytes = 0;
     for (const read of delayed) {
       const isDue = bytes <= ANSWER_BATCH_BYTES && (now >= read.deadlineAt || read.isDelivered());
-      if (isDue) bytes += read.answer(now);
+      if (isDue) bytes += read.answer(now, !read.isDelivered());
       else this.#delayed.push(read);
     }
     if (bytes > ANSWER_BATCH_BYTES && this.#delayed.length > 0) this.#continueAt = now;
   }
 
-  #answerRead(from: NodeId, m: Read, now: number): number {
-    const result = this.#read(m.channel, m, now);
+  #answerRead(from: NodeId, m: Read, now: number, isBehind: boolean): number {
+    const result = this.#read(m.channel, m, now, isBehind);
     this.#parts.network.sendRouting(from, answerTo(m, result));
     return result.entries.reduce((bytes, { data }) => bytes + data.length, 0);
   }
@@ -172,7 +172,12 @@ export class HistoryQueries {
     const slot = this.#parts.placement.slotOf(query.channel);
     if (this.#parts.channels.serves(slot)) {
       query.retryAt = Number.POSITIVE_INFINITY;
-      return this.#whenDelivered(null, query.channel, (readAt) => this.#readHere(query, readAt), now);
+      return this.#whenDelivered(
+        null,
+        query.channel,
+        (readAt, isBehind) => this.#readHere(query, readAt, isBehind),
+        now,
+      );
     }
     this.#parts.channels.hurry(slot, now);
     const owner = this.#parts.placement.ownerOf(slot);
@@ -185,10 +190,10 @@ export class HistoryQueries {
     this.#parts.remoteReads.read(owner, query.channel, nextRead(query), onEnd, now);
   }
 
-  #readHere(query: HistoryQuery, now: number): number {
+  #readHere(query: HistoryQuery, now: number, isBehind: boolean): number {
     const bytesBefore = query.bytes;
     for (let readsOn = this.#queries.has(query) && this.#mayContinue(query); readsOn; ) {
-      const result = this.#read(query.channel, nextRead(query), now);
+      const result = this.#read(query.channel, nextRead(query), now, isBehind);
       if (result.notYet === 'unreadable' && this.#parts.channels.copies.refusesPublishes)
         readsOn = this.#end(query, TOO_FEW_NODES);
       else readsOn = this.#addResult(query, result, now);
@@ -250,9 +255,16 @@ export class HistoryQueries {
   }
 
   /** `after` '' reads the latest messages, and 'now' none. In both cases the result's position is the head of the channel. */
-  #read(channel: string, { after, limit, waitedMs, isEdited }: WireRequest, now: number): ReadResult {
-    const { localReads } = this.#parts;
-    if (!localReads.hasLease(now)) return UNREADABLE;
+  #read(
+    channel: string,
+    { after, limit, waitedMs, isEdited }: WireRequest,
+    now: number,
+    isBehind: boolean,
+  ): ReadResult {
+    const { localReads, channels } = this.#parts;
+    // a subscriber that catches up gets the rest later, and without enough nodes there is nothing to wait for
+    const mayLackAcknowledged = isBehind && isEdited && !channels.copies.refusesPublishes;
+    if (!localReads.hasLease(now) || mayLackAcknowledged) return UNREADABLE;
     const messagesMax = Math.min(limit, LIMITS.historyMessagesMax);
     if (after === '') return localReads.latest(channel, messagesMax);
     const version = parseState(after);
