@@ -171,7 +171,13 @@ export class ChannelModel {
 
   hasExpired(set: Write, at: number): boolean {
     const { keyAgeMs = NEVER } = this.#limits;
-    return this.#timeline.afterCalm(this.#placedBy.get(set)! + keyAgeMs, FOLLOW_MS) < at;
+    // if a fault lets a repeated id be stored for the key, the owner publishes the right value again, and its age begins anew
+    const repeats = this.mayFollow(set, at).filter(
+      (other) =>
+        other.key === set.key && this.#mayBeRepeat(other) && !this.#timeline.isCalm(other.calledAt, other.returnedAt),
+    );
+    const setAt = Math.max(...[set, ...repeats].map((write) => this.#placedBy.get(write)!));
+    return this.#timeline.afterCalm(setAt + keyAgeMs, FOLLOW_MS) < at;
   }
 
   /** Whether the value is surely no longer that of its key. */
