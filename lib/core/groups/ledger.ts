@@ -220,8 +220,12 @@ export class GroupLedger {
   #freeQueues(time: number): Task[][] {
     const queues = new Map<string, Task[]>();
     const busy = new Set<string>();
+    // of a message that is gone only the slot is known, so its worker may have any channel of that slot
+    const busySlots = new Set<number>();
     for (const task of this.#tasks.slice(0, REACH)) {
       const { channel } = task.item;
+      if (task.isGone) busySlots.add(slotOfPlace(task.item));
+      if (busySlots.size > 0 && busySlots.has(slotOfPlace(task.item))) busy.add(channel);
       if (task.lease !== null || task.dueAt > time || task.tries >= LIMITS.groupTriesMax) busy.add(channel);
       if (queues.has(channel)) queues.get(channel)!.push(task);
       else queues.set(channel, [task]);
