@@ -132,7 +132,9 @@ export class LocalReads {
     const notYet = search === 'over' ? null : 'searching';
     if (search === 'blocking') return { gap: null, entries: [], position: from, complete: true, notYet };
     const removed = this.#skipRemoved(channel, slot, position);
-    const wasEvicted = this.#wasEvicted(name) && this.#skipEvicted(channel, slot, position);
+    // keys outlive a channel that was forgotten, so a reader that may have missed one has to load the state again
+    const mayMissKeys = from.size > 0 && this.#store.keys.of(name) !== undefined;
+    const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
     if (channel === undefined)

@@ -12,7 +12,7 @@ const SKEW_MS = 150;
 /** A bound key follows its holder, and a key expires, within this time. */
 const FOLLOW_MS = 8_000;
 /** Users whom a fault has kept away are back within this time. */
-const RETURN_MS = 45_000;
+export const RETURN_MS = 45_000;
 /** docs/state.md: the keys of such users come back for up to an hour. */
 const HIDDEN_MS = 3_600_000;
 /** docs/guarantees.md: an empty channel is forgotten after a day, and its clearing with it. */

@@ -1,5 +1,5 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, messageIdOf } from './channel-model.js';
+import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, messageIdOf, RETURN_MS } from './channel-model.js';
 import {
   describeRead,
   describeWrite,
@@ -291,8 +291,10 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
-      // docs/guarantees.md: an empty channel is forgotten after a day
-      if (this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, write.returnedAt)) continue;
+      // docs/guarantees.md: an empty channel is forgotten after a day, which may begin before the reader is back from a fault
+      const isBackBy =
+        write.returnedAt + (this.#timeline.isCalm(write.calledAt - RETURN_MS, write.calledAt) ? 0 : RETURN_MS);
+      if (this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, isBackBy)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       const removals = channel.writes.filter((other) => other !== write && other.kind === 'remove');
       if ([...screen.keys(), ...removals].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
