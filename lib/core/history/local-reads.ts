@@ -130,19 +130,25 @@ export class LocalReads {
     const from = after === 'start' ? EMPTY_POSITION : after;
     const { position, unavailable, search } = this.#lostLogs.check(name, slot, from, now);
     const notYet = search === 'over' ? null : 'searching';
-    if (search === 'blocking') return { gap: null, entries: [], position: from, complete: true, notYet };
+    const nothingYet: ReadResult = { gap: null, entries: [], position: from, complete: true, notYet };
+    if (search === 'blocking') return nothingYet;
     const removed = this.#skipRemoved(channel, slot, position);
+    const hasKeys = this.#store.keys.of(name) !== undefined;
     // keys outlive a channel that was forgotten, so a reader that may have missed one has to load the state again
-    const mayMissKeys = from.size > 0 && this.#store.keys.of(name) !== undefined;
+    const mayMissKeys = hasKeys && from.size > 0;
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
-    if (channel === undefined)
-      return { gap: this.#gapAt(name, position, evidence), entries: [], position, complete: true, notYet };
-    const reading = new Reading(this.#store, channel, position, isEdited);
-    const { interruption, afterGap, complete } = reading.addFrom(this.#startAfter(channel, position), limit);
-    const gap = this.#gapAt(name, afterGap, { ...evidence, interruption });
-    return { gap, entries: reading.entries, position: shortened(position), complete, notYet };
+    const reading = channel && new Reading(this.#store, channel, position, isEdited);
+    const added = reading?.addFrom(this.#startAfter(channel!, position), limit);
+    const gap = this.#gapAt(name, added?.afterGap ?? position, {
+      ...evidence,
+      interruption: added?.interruption ?? null,
+    });
+    // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
+    if (gap !== null && hasKeys && notYet !== null) return nothingYet;
+    const complete = added?.complete ?? true;
+    return { gap, entries: reading?.entries ?? [], position: shortened(position), complete, notYet };
   }
 
   /** Finds the position that `now` or `last-50` stands for. */

@@ -109,8 +109,6 @@ export class LostLogs {
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
     if (hasKeys && this.#addReturned(channel, slot, position)) reason ??= 'lost';
-    // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
-    if (hasKeys && reason !== null && search !== 'over') searchOn(true);
     return { position, unavailable: reason, search };
   }
 

@@ -29,7 +29,7 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
   for (const seed of [
     321, 1_832, 3_605, 900_135, 900_387, 900_832, 900_987, 901_304, 901_481, 902_477, 1_000_165, 31_000_616, 52_000_505,
     60_001_586, 60_001_640, 61_001_240, 61_001_331, 61_001_440, 61_001_703, 62_000_538, 62_003_288, 63_000_004,
-    63_002_829,
+    63_002_829, 64_000_139,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
 });
