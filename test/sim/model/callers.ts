@@ -137,7 +137,10 @@ export class Callers {
         this.#attempt(isNew ? this.#begin({ ...write, calledAt: this.#ports.now() }) : write, node + 1, giveUpAt),
       );
     };
-    this.#ports.after(ATTEMPT_MS, () => onAnswer({ code: 'timeout', retry: true }));
+    this.#ports.after(ATTEMPT_MS, () => {
+      write.wasAbandoned ||= !isOver;
+      onAnswer({ code: 'timeout', retry: true });
+    });
     this.#ports.node(node).write(write, onAnswer);
   }
 

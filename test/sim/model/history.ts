@@ -25,6 +25,8 @@ export interface Write {
   readonly isBound?: boolean | undefined;
   /** The caller itself has sent it again, after an attempt that may have been stored. */
   wasRepeated?: boolean;
+  /** The caller has stopped waiting for an attempt, which a node may still carry out. */
+  wasAbandoned?: boolean;
   /** It was in an outbox when a page was closed, so it may have waited for its user to come back. */
   wasLeft?: boolean;
   calledAt: number;

@@ -220,7 +220,10 @@ class Judge {
       // a clearing frees the id, so an app's retry is a new claim, although its unanswered first attempt had the key
       const mayHaveWon =
         channel.mayBeStored(set) && channel.mayBeCleared(set, set.returnedAt) && calledAt < set.returnedAt;
-      if (set.outcome === 'exists' && !mayHaveWon) report('refused-is-not-stored', 'has', set);
+      // an attempt for which the caller has not waited may come after the key is free again
+      const isFreedBy = ({ kind }: Write): boolean => kind === 'delete' || kind === 'clear' || kind === 'remove';
+      const mayWinLate = set.wasAbandoned === true && channel.mayFollow(set, returnedAt).some(isFreedBy);
+      if (set.outcome === 'exists' && !mayHaveWon && !mayWinLate) report('refused-is-not-stored', 'has', set);
       else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
       else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
