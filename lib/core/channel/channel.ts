@@ -15,7 +15,7 @@ import type { Segments } from '../memory/segments.js';
 import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
 import type { HistoryLimits } from './options.js';
-import { Producers } from './producers.js';
+import { NO_STAMP, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 
 /** Deletes messages that come before it in the channel's order. */
@@ -59,7 +59,7 @@ export class Channel {
   /** Entries in the window of `#lastStamp`, and in the one before it (rate.ts). */
   #inWindow = 0;
   #inWindowBefore = 0;
-  #removedStamp = 0;
+  #removedStamp = NO_STAMP;
   /** Stamp of the message that ended the channel; 0 if none did. */
   #endStamp = 0;
   #isEndWithoutContent = false;

@@ -5,6 +5,12 @@
 
 import { identityOf } from '../../wire/identity.js';
 
+/**
+ * Zero, in the form in which V8 stores real stamps. With a plain 0, the first message that retention removes would change the layout
+ * of all channels, and make V8 discard the compiled code that uses them.
+ */
+export const NO_STAMP = -0;
+
 /** What is remembered of one publisher session in one channel. */
 export interface Producer {
   readonly user: string;
@@ -43,7 +49,7 @@ export class Producers {
   }
 
   add(user: string, publisher: string, now: number): Producer {
-    const producer: Producer = { user, publisher, seq: 0, removedSeq: 0, removedStamp: 0, seenAt: now };
+    const producer: Producer = { user, publisher, seq: 0, removedSeq: 0, removedStamp: NO_STAMP, seenAt: now };
     if (this.#latest !== null) {
       this.#all ??= new Map([[identityOf(this.#latest.user, this.#latest.publisher), this.#latest]]);
       this.#all.set(identityOf(user, publisher), producer);
