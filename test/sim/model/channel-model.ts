@@ -171,7 +171,7 @@ export class ChannelModel {
 
   hasExpired(set: Write, at: number): boolean {
     const { keyAgeMs = NEVER } = this.#limits;
-    // if a fault lets a repeated id be stored for the key, the owner publishes the right value again, and its age begins anew
+    // after a fault, a write with a reused id can make the owner republish the key, which restarts its expiry
     const repeats = this.mayFollow(set, at).filter(
       (other) =>
         other.key === set.key && this.#mayBeRepeat(other) && !this.#timeline.isCalm(other.calledAt, other.returnedAt),
