@@ -46,6 +46,15 @@ test('that gap outlasts a restart of all nodes', (t) => {
   t.deepEqual(shown(cluster.readAll('order:*', during.position).items), [GAP_OF_ALL]);
 });
 
+test('if the node that would see it arrive dies as the owner returns, the reader gets a gap', (t) => {
+  for (const retry of [true, false]) {
+    const { cluster, heir, during } = passLateEntry(4, retry);
+    cluster.kill(heir);
+    cluster.rejoin();
+    t.true(shown(cluster.readAll('order:*', during.position).items).includes(GAP_OF_ALL));
+  }
+});
+
 test('a node that has taken the slot over while nobody read still recognises the entry as late', (t) => {
   const { cluster, heir, during } = passLateEntry(4);
   heir.core.drain(cluster.now);

@@ -7,6 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Note } from '../../wire/push.js';
 import type { Channels } from '../channel/channels.js';
+import { hashText } from '../membership/hash.js';
 import type { Membership } from '../membership/membership.js';
 import type { PatternRequests } from './requests.js';
 
@@ -19,6 +20,10 @@ const MISSED = 'missed';
 const LATE = 'late ';
 /** Followed by a process and its incarnation: it is decided whether this absence needs a gap. */
 const AWAY = 'away ';
+/** Followed by a member and a hash of the owners: they have closed stamps while it had failed, so they recognise its late entries. */
+const FAILED = 'failed ';
+/** Followed by a member: it has checked the notes of its failures up to this stamp. */
+const BACK = 'back ';
 /** If nodes fail further apart, what the first one had was copied again in between. */
 const TOGETHER_MS = 60_000;
 
@@ -33,6 +38,7 @@ export class PatternNotes {
   readonly #requests: PatternRequests;
   readonly #stamps: Map<string, number>;
   #hasUnsent = false;
+  #hasUnchecked = false;
   /** The iteration of the table under which this node has last closed a stamp. */
   #closedUnder: string | undefined;
   /** Members that may have stored messages of their own, or may have had all copies of a slot, while this node closed stamps. */
@@ -68,23 +74,45 @@ export class PatternNotes {
 
   onNotes(notes: readonly Note[]): void {
     const { channels } = this.#parts;
-    if (channels.store.closed.mergeNotes(notes)) channels.writeNotes();
+    if (!channels.store.closed.mergeNotes(notes)) return;
+    channels.writeNotes();
+    this.#hasUnchecked = true;
   }
 
   /** Earlier owners may have closed stamps for a reader that is not here now, so each new table begins with a closed stamp. */
   closeIfNewTable(now: number): void {
-    const { channels, self } = this.#parts;
+    const { channels, membership, self } = this.#parts;
     const { copies, store } = channels;
-    if (this.#stamps.size === 0 || this.#closedUnder === copies.table?.iteration) return;
+    const isNewTable = this.#closedUnder !== copies.table?.iteration;
+    if (this.#stamps.size === 0 || !(isNewTable || this.#hasUnchecked)) return;
     const owners = this.#requests.owners();
     if (!owners.includes(self) || !channels.areAllReadable(now)) return;
+    this.#judgeOwnReturn(owners, now);
+    if (!isNewTable) return;
     const { away, mayBeSplit } = copies;
     const returned = owners.filter((id) => this.#splitOff.delete(id));
     if (returned.length > 0) this.#addGap(now);
     if (mayBeSplit || away.length >= store.options.copies) for (const id of away) this.#splitOff.add(id);
     this.#judgeAbsences(store.options.copies, now);
     this.#closedUnder = copies.table!.iteration;
-    channels.closeStamps(0, now);
+    const closed = channels.closeStamps(0, now);
+    for (const id of away)
+      if (membership.get(id)?.state === 'failed') this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, closed);
+  }
+
+  /** Adds a gap if this node has failed, and the processes that would recognise its late entries are no longer the other owners. */
+  #judgeOwnReturn(owners: readonly NodeId[], now: number): void {
+    const { self } = this.#parts;
+    this.#hasUnchecked = false;
+    const prefix = `${FAILED}${self} `;
+    const failedAt = Math.max(0, ...[...this.#stamps].map(([name, stamp]) => (name.startsWith(prefix) ? stamp : 0)));
+    if (failedAt <= (this.#stamps.get(BACK + self) ?? 0)) return;
+    if (this.#stamps.get(prefix + this.#hashOf(owners.filter((id) => id !== self))) !== failedAt) this.#addGap(now);
+    this.#raise(BACK + self, failedAt);
+  }
+
+  #hashOf(owners: readonly NodeId[]): number {
+    return hashText(owners.map((id) => this.#processOf(id)).join(), 0);
   }
 
   /** Adds a gap if at least `count` members have failed together. Each absence causes at most one. */
