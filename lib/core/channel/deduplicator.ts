@@ -147,6 +147,15 @@ export class Deduplicator {
     if (entry.isErased && !isIdFreed) this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
   }
 
+  /** The entry is a claim that has got its key. Its retry is confirmed, whichever value the key has by then. */
+  onWinnerRemoved(channel: Channel, claim: EntryReader, id: RemovedId): void {
+    this.#markRemoved(channel, hashOfWinner(channel, claim), id);
+  }
+
+  isKnownWinner(channel: Channel, claim: Entry): boolean {
+    return this.#ids.has(hashOfWinner(channel, claim));
+  }
+
   #markRemoved(channel: Channel, hash: number, id: RemovedId): void {
     if (id === 'free') return this.#ids.delete(hash);
     this.#ids.markRemoved(hash);
@@ -348,6 +357,11 @@ function hashOf(channel: Channel, { user, explicitId, kind }: Identified, cleare
 /** A second hash of a removed message, which records that it was deleted. */
 function hashOfDeleted(channel: Channel, message: Identified): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp));
+}
+
+/** The same for a claim that has got its key. */
+function hashOfWinner(channel: Channel, claim: Identified): number {
+  return hashOfId(channel.name, claim.user, messageIdOf(claim), ~seedOf(channel.clearedStamp) - 1);
 }
 
 function seedOf(clearedStamp: number): number {

@@ -37,10 +37,10 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
 
 /**
  * For the retry of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
- * owners, another claim may have beaten it, so it is never confirmed while its key has another value.
+ * owners, another claim may have beaten it, so unless it is known to have won, it is not confirmed while its key has another value.
  */
 export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, claim: Entry): AppendResult | null {
-  if (channel.parts.length === 1) return null;
+  if (channel.parts.length === 1 || store.deduplicator.isKnownWinner(channel, claim)) return null;
   const keys = store.keys.of(channel.name);
   const newest = keys?.newestOf(claim.key!);
   const value = newest && entryOfValue(store, keys!, newest);

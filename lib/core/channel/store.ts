@@ -397,7 +397,10 @@ export class ChannelStore {
     const part = this.entries.partAt(channel, address);
     const isFree = freesId || isBeatenClaim(this.entries, this.keys, channel, address);
     const entry = this.entries.at(address);
-    this.deduplicator.onEntryRemoved(channel, entry, isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember', now);
+    const id = isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember';
+    this.deduplicator.onEntryRemoved(channel, entry, id, now);
+    if (entry.hasTags && entry.tagged!.ifAbsent && !isFree && entry.s <= part.log.committed)
+      this.deduplicator.onWinnerRemoved(channel, entry, id);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
