@@ -1,12 +1,34 @@
 /** Settings of V8's garbage collector for a process that is only a node. An app that embeds a node keeps its own. */
 import { availableParallelism } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
+import { PerformanceObserver } from 'node:perf_hooks';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+
+/**
+ * A small young generation is collected so often that short-lived objects of new connections get promoted. Node 24 lets it grow to
+ * twice this size, and then runs one major GC after the other, because it wants that much room in the old generation too.
+ */
+const SEMI_SPACE_MIB = 32;
 
 export function tuneGarbageCollector(): void {
   // After one slow moment V8 takes messages in flight for long-lived, and creates them in the old generation from then on.
   setFlagsFromString('--no-allocation-site-pretenuring');
-  // A small young generation is collected so often that short-lived objects of new connections get promoted.
-  setFlagsFromString('--semi-space-growth-factor=16');
   // Without a spare core, a collection waits for its helper threads.
   if (availableParallelism() <= 2) setFlagsFromString('--no-parallel-scavenge');
+  const isChosenByOperator = /semi[-_]space/.test(`${process.execArgv} ${process.env['NODE_OPTIONS']}`);
+  if (!isChosenByOperator) steerSemiSpace();
+}
+
+/** V8 reads the maximum only when the process starts, but the factor each time the space grows. */
+function steerSemiSpace(): void {
+  let factor = 0;
+  const update = (): void => {
+    const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+    if (space === undefined) return;
+    const mib = Math.max(1, Math.round((space.space_used_size + space.space_available_size) / 2 ** 20));
+    const wanted = Math.max(1, Math.floor(SEMI_SPACE_MIB / mib));
+    if (wanted !== factor) setFlagsFromString(`--semi-space-growth-factor=${wanted}`);
+    factor = wanted;
+  };
+  update();
+  new PerformanceObserver(update).observe({ entryTypes: ['gc'] });
 }
