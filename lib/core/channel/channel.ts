@@ -44,6 +44,8 @@ export class Channel {
   #messages = 0;
   #bytes = 0;
   #parts = NO_PARTS;
+  /** The last of `#parts`, which nearly all entries are of. */
+  #lastPart: ChannelPart | null = null;
   /** Publishers that number their messages in this channel. */
   readonly producers = new Producers();
   /** For each message that is in several logs, because it was sent again to other owners: the addresses of its entries. */
@@ -228,6 +230,7 @@ export class Channel {
   }
 
   findPart(log: SlotLog): ChannelPart | undefined {
+    if (this.#lastPart?.log === log) return this.#lastPart;
     for (const part of this.#parts) if (part.log === log) return part;
     return undefined;
   }
@@ -237,6 +240,7 @@ export class Channel {
     if (part === undefined) {
       part = new ChannelPart(log);
       this.#parts = appended(this.#parts, part);
+      this.#lastPart = part;
       this.#othersInHeadLog = null;
     }
     return part;
@@ -244,6 +248,7 @@ export class Channel {
 
   removePart(log: SlotLog): void {
     this.#parts = this.#parts.filter((part) => part.log !== log);
+    this.#lastPart = this.#parts.at(-1) ?? null;
     this.#othersInHeadLog = null;
   }
 

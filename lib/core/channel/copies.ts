@@ -33,6 +33,8 @@ export class Copies {
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
   /** Results of `targetsOf`, by slot. */
   #targets: (readonly Peer[] | undefined)[] = [];
+  /** The same lists by the ids in them. Slots share them, so they take less memory and stay in the processor's cache. */
+  readonly #sharedTargets = new Map<string, readonly Peer[]>();
 
   constructor(options: ChannelsOptions, self: LivePeer, isRefusing: (peer: NodeId) => boolean) {
     this.#isRefusing = isRefusing;
@@ -104,6 +106,7 @@ export class Copies {
     this.#noteMissing(table, now);
     this.#table = table;
     this.#targets = new Array(table.owners.length);
+    this.#sharedTargets.clear();
     this.#changedAt = now;
     for (const peer of this.#peers.values()) peer.setLive(false);
     const others = live.filter(({ id }) => id !== this.self.id);
@@ -279,7 +282,9 @@ export class Copies {
     const extra = this.#extra.get(slot);
     if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
     const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
-    const targets = others.map((id) => this.peer(id!));
+    const name = others.join();
+    const targets = this.#sharedTargets.get(name) ?? others.map((id) => this.peer(id!));
+    this.#sharedTargets.set(name, targets);
     this.#targets[number] = targets;
     return targets;
   }
@@ -362,5 +367,6 @@ export class Copies {
     for (const { logs } of slots) for (const log of logs) log.removePeers(gone);
     for (const extra of this.#extra.values()) for (const peer of gone) extra.delete(peer);
     this.#targets.fill(undefined);
+    this.#sharedTargets.clear();
   }
 }

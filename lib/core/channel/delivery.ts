@@ -6,6 +6,7 @@
 
 import { appended } from '../memory/appended.js';
 import { Deque } from '../memory/deque.js';
+import { NumberedList } from '../memory/numbered-list.js';
 import { type AppendResult, type Entry, type Gap, SLOT_MOVED, TIMED_OUT } from '../types.js';
 import type { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
@@ -33,8 +34,8 @@ export class Delivery {
   #behind = new Set<Channel>();
   /** Channels that stay behind until more of their slot is committed. */
   readonly #heldUp = new Map<ParentSlot, Set<Channel>>();
-  /** Publishes that this process has appended and not committed yet, by log. */
-  #uncommitted = new Map<SlotLog, Deque<WaitingPublish>>();
+  /** Publishes that this process has appended and not committed yet, by the `queueNumber` of their log. No queue is empty. */
+  readonly #uncommitted = new NumberedList<Deque<WaitingPublish>>();
   /** Publishes to answer once readers have their messages. Readers are served first, because answers take longest to write. */
   #toAnswer: WaitingPublish[] = [];
   /** Gap notices that readers get before the next message. */
@@ -76,7 +77,7 @@ export class Delivery {
 
   get oldestUncommittedStamp(): number {
     let stamp = Number.POSITIVE_INFINITY;
-    for (const pending of this.#uncommitted.values()) stamp = Math.min(stamp, pending.peek()!.stamp);
+    for (const [, pending] of this.#uncommitted) stamp = Math.min(stamp, pending.peek()!.stamp);
     return stamp;
   }
 
@@ -101,15 +102,20 @@ export class Delivery {
   }
 
   onAppended(publish: WaitingPublish): void {
-    const pending = this.#uncommitted.get(publish.log) ?? new Deque();
-    if (pending.length === 0) this.#uncommitted.set(publish.log, pending);
-    pending.push(publish);
+    const { log } = publish;
+    log.queueNumber ||= this.#uncommitted.add(new Deque());
+    this.#uncommitted.get(log.queueNumber)!.push(publish);
     this.#inFlight++;
-    this.recheckCommit(publish.log);
+    this.recheckCommit(log);
   }
 
   hasUncommitted(log: SlotLog): boolean {
-    return this.#uncommitted.has(log);
+    return log.queueNumber > 0;
+  }
+
+  #deleteQueue(log: SlotLog): void {
+    this.#uncommitted.delete(log.queueNumber);
+    log.queueNumber = 0;
   }
 
   /** A publisher has again sent a message that this node already holds, and may have delivered. */
@@ -157,7 +163,7 @@ export class Delivery {
 
   /** The usual case: what this process appended is delivered in the order in which it was appended. */
   #deliverPending(log: SlotLog, now: number): void {
-    const pending = this.#uncommitted.get(log);
+    const pending = this.#uncommitted.get(log.queueNumber);
     if (pending === undefined) return;
     for (let next = pending.peek(); next !== undefined && next.s <= log.committed; next = pending.peek()) {
       pending.shift();
@@ -173,9 +179,7 @@ export class Delivery {
         this.#skip(channel, part, s, now);
       } else if (channel.setDelivered(part, s, stamp)) this.#deliver(channel, next.toEntry(), now);
     }
-    if (pending.length > 0) return;
-    this.#uncommitted.delete(log);
-    if (this.#uncommitted.size === 0) this.#uncommitted = new Map();
+    if (pending.length === 0) this.#deleteQueue(log);
   }
 
   /** Delivers everything that is committed and not held up, in the channel's order. */
@@ -198,7 +202,7 @@ export class Delivery {
       if (!isCommitted && stamp > channel.deliveredStamp) isHeldUp = true;
       if (!isCommitted || isHeldUp) {
         // publishes that wait for their commit do not count, because `#deliverPending` delivers them
-        isBehind ||= isCommitted || s < (this.#uncommitted.get(log)?.peek()?.s ?? Number.POSITIVE_INFINITY);
+        isBehind ||= isCommitted || s < (this.#uncommitted.get(log.queueNumber)?.peek()?.s ?? Number.POSITIVE_INFINITY);
         continue;
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
@@ -299,9 +303,10 @@ export class Delivery {
 
   /** If entries are not committed in time, one more node gets a copy of them. */
   hedge(now: number): void {
-    for (const [{ slot }, pending] of this.#uncommitted) {
-      const first = pending.peek();
-      if (first === undefined || now - first.since < this.#store.options.hedgeMs) continue;
+    for (const [, pending] of this.#uncommitted) {
+      const { since, log } = pending.peek()!;
+      if (now - since < this.#store.options.hedgeMs) continue;
+      const { slot } = log;
       if (!this.#copies.addNextCopy(slot, now)) continue;
       this.#hedges++;
       this.#copies.replicateSlot(this.#store.slot(slot.number), now);
@@ -311,7 +316,7 @@ export class Delivery {
   /** Answers `timeout` to publishes that have waited too long. Their messages may still be delivered. */
   expire(now: number): void {
     const oldest = now - this.#store.options.ackTimeoutMs;
-    for (const pending of this.#uncommitted.values()) {
+    for (const [, pending] of this.#uncommitted) {
       for (let i = pending.first; i < pending.end && pending.at(i)!.since <= oldest; i++)
         this.#answer(pending.at(i)!, TIMED_OUT);
     }
@@ -320,7 +325,7 @@ export class Delivery {
 
   /** Other nodes may own this one's slots soon, so publishers have to ask again whether their messages count. */
   onLeaseLapsed(): void {
-    for (const pending of this.#uncommitted.values())
+    for (const [, pending] of this.#uncommitted)
       for (let i = pending.first; i < pending.end; i++) this.#answer(pending.at(i)!, SLOT_MOVED);
     this.#answerWaiting(() => true, SLOT_MOVED);
   }
@@ -332,10 +337,11 @@ export class Delivery {
   onSlotsLost(): void {
     const isLost = ({ number }: ParentSlot): boolean => !this.#copies.owns(number);
     for (const slot of this.#heldUp.keys()) if (isLost(slot)) this.#heldUp.delete(slot);
-    for (const [log, pending] of this.#uncommitted) {
+    for (const [, pending] of this.#uncommitted) {
+      const { log } = pending.peek()!;
       if (!isLost(log.slot)) continue;
       while (pending.length > 0) this.#answer(pending.shift()!, SLOT_MOVED);
-      this.#uncommitted.delete(log);
+      this.#deleteQueue(log);
     }
     this.#answerWaiting(({ channel }) => isLost(channel.slot), SLOT_MOVED);
   }

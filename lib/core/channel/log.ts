@@ -36,6 +36,8 @@ export class SlotLog {
   readonly isOwn: boolean;
   /** More may be committed by now. Only `Delivery` sets it. */
   needsRecheck = false;
+  /** The number of its queue of uncommitted publishes; 0 if it has none. Only `Delivery` sets it. */
+  queueNumber = 0;
   /** The process that writes the log. Null if this node knows only that retention on another node removed entries of it. */
   #writer: Writer | null;
   #end = 0;
@@ -49,7 +51,8 @@ export class SlotLog {
   /** The addresses, in this node's memory, of the entries from `#recentFrom` to `#end`. */
   #recent: number[] = [];
   #recentFrom = 1;
-  #progress: ReplicaProgress[] = [];
+  /** A linked list, because an array would cost each message two more cache misses on every node. */
+  #progress: ReplicaProgress | null = null;
 
   constructor(id: LogId, slot: ParentSlot, writer: Writer | null, now: number, isOwn: boolean) {
     this.id = id;
@@ -149,7 +152,9 @@ export class SlotLog {
 
   /** Frees the recent addresses if every linked copy has confirmed the whole log. */
   clearRecent(): void {
-    if (this.#recent.length === 0 || this.#progress.some(({ match, peer }) => peer.isUp && match < this.#end)) return;
+    if (this.#recent.length === 0) return;
+    for (let one = this.#progress; one !== null; one = one.following)
+      if (one.peer.isUp && one.match < this.#end) return;
     this.#recent = [];
     this.#recentFrom = this.#end + 1;
   }
@@ -166,26 +171,30 @@ export class SlotLog {
   // replication
 
   progressOf(peer: Replica): ReplicaProgress {
-    for (let i = 0; i < this.#progress.length; i++) if (this.#progress[i]!.peer === peer) return this.#progress[i]!;
-    const progress = new ReplicaProgress(this, peer);
-    // a push would reserve room for 17 (../memory/appended.ts)
-    this.#progress = this.#progress.concat(progress);
-    return progress;
+    for (let one = this.#progress; one !== null; one = one.following) if (one.peer === peer) return one;
+    this.#progress = new ReplicaProgress(this, peer, this.#progress);
+    return this.#progress;
   }
 
   /** The nodes whose progress is recorded. */
   get replicas(): Replica[] {
-    return this.#progress.map(({ peer }) => peer);
+    const replicas: Replica[] = [];
+    for (let one = this.#progress; one !== null; one = one.following) replicas.push(one.peer);
+    return replicas;
   }
 
   removePeers(gone: ReadonlySet<Replica>): void {
-    this.#progress = this.#progress.filter(({ peer }) => !gone.has(peer));
+    const staying = (one: ReplicaProgress | null): ReplicaProgress | null =>
+      one !== null && gone.has(one.peer) ? staying(one.following) : one;
+    this.#progress = staying(this.#progress);
+    for (let one = this.#progress; one !== null; one = one.following) one.following = staying(one.following);
   }
 
   /** Number of nodes that hold the log up to `s`, including this one. */
   copiesOf(s: number): number {
     let copies = 1;
-    for (const { match, peer } of this.#progress) if (match >= s && peer.seemsAlive) copies++;
+    for (let one = this.#progress; one !== null; one = one.following)
+      if (one.match >= s && one.peer.seemsAlive) copies++;
     return copies;
   }
 
@@ -203,7 +212,8 @@ export class SlotLog {
   heldByAtLeast(required: number): number {
     if (required <= 1) return this.#end;
     let highest = 0;
-    for (const { match } of this.#progress) if (match > highest && this.copiesOf(match) >= required) highest = match;
+    for (let one = this.#progress; one !== null; one = one.following)
+      if (one.match > highest && this.copiesOf(one.match) >= required) highest = one.match;
     return Math.min(this.#end, highest);
   }
 }
@@ -214,6 +224,8 @@ export class ReplicaProgress {
   readonly peer: Replica;
   /** It waits in the peer's queue. Only `Peer` sets it. */
   isQueued = false;
+  /** That of the log's next peer. Only `SlotLog` sets it. */
+  following: ReplicaProgress | null;
   #generation: Generation;
   #resetCount: number;
   #match = 0;
@@ -223,7 +235,8 @@ export class ReplicaProgress {
   #keptUpTo = 0;
   #censusUpTo = 0;
 
-  constructor(log: SlotLog, peer: Replica) {
+  constructor(log: SlotLog, peer: Replica, following: ReplicaProgress | null) {
+    this.following = following;
     this.log = log;
     this.peer = peer;
     this.#generation = peer.generation;

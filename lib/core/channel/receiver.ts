@@ -103,7 +103,7 @@ export class Receiver {
     const { s, slot } = entry;
     if (run !== null && --run.left === 0) this.#run = null;
     if (this.#refused.has(slot)) return;
-    const log = run === null ? this.#logOf(entry) : run.log;
+    const log = run === null ? (this.#store.findSlot(slot)?.logOf(entry) ?? null) : run.log;
     if (log === null) return this.#refuse(peer, slot, entry.log, 0);
     if (run === null && s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
     if (run !== null && (s > run.upto || slot !== log.slot.number || !entry.isOfLog(log.id)))
@@ -135,12 +135,6 @@ export class Receiver {
     // a journal that is being rewritten may not have this value yet, and the rest of the push may skip its entry
     const newest = this.#store.keys.of(entry.channel)?.newestOf(entry.tagged!.key!);
     return newest?.version === entry.version && newest.length > 0;
-  }
-
-  #logOf(entry: EntryReader): SlotLog | null {
-    const slot = this.#store.findSlot(entry.slot);
-    for (let i = (slot?.logs.length ?? 0) - 1; i >= 0; i--) if (entry.isOfLog(slot!.logs[i]!.id)) return slot!.logs[i]!;
-    return null;
   }
 
   #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {

@@ -28,6 +28,8 @@ export class SlotState implements ParentSlot {
   #channels: Channel[] = [];
   #lastChannel: Channel | null = null;
   #logs: SlotLog[] = [];
+  /** The last of `#logs`. Nearly all entries are of this log, and reach it without the cache misses of an array. */
+  #lastLog: SlotLog | null = null;
   #own: SlotLog | null = null;
   #isOwnOutdated = false;
   #longerLog: HeldLog | null = null;
@@ -52,7 +54,11 @@ export class SlotState implements ParentSlot {
   }
 
   findLog(id: LogId): SlotLog | undefined {
-    return this.#logs.findLast((log) => log.id === id);
+    return this.#lastLog?.id === id ? this.#lastLog : this.#logs.find((log) => log.id === id);
+  }
+
+  logOf(entry: EntryReader): SlotLog | undefined {
+    return this.#lastLog !== null && entry.isOfLog(this.#lastLog.id) ? this.#lastLog : this.findLog(entry.log);
   }
 
   /** This node serves the slot: it accepts publishes, and delivers to the readers on all nodes. */
@@ -174,6 +180,7 @@ export class SlotState implements ParentSlot {
 
   addLog(log: SlotLog): void {
     this.#logs = appended(this.#logs, log);
+    this.#lastLog = log;
     if (log.isOwn) {
       this.#own = log;
       this.#isOwnOutdated = false;
@@ -182,6 +189,7 @@ export class SlotState implements ParentSlot {
 
   removeLog(log: SlotLog): void {
     this.#logs.splice(this.#logs.indexOf(log), 1);
+    this.#lastLog = this.#logs.at(-1) ?? null;
     if (log === this.#own) this.#own = null;
     if (log.id === this.#longerLog?.logId) this.#longerLog = null;
     for (const channel of this.#channels) channel.removePart(log);

@@ -31,7 +31,12 @@ export const PING_FRAME = Buffer.from([0x89, 0]);
 let cachedEntry: Entry | undefined;
 let cachedFields = '';
 let cachedPosition: string | undefined;
-let cachedFrames: Partial<Record<Framing, ClientFrame>> = {};
+let cachedFrames = noFrames();
+
+/** With all its fields, because adding one by a variable name is slow. */
+function noFrames(): Record<Framing, ClientFrame | undefined> {
+  return { 'ws-json': undefined, 'ws-msgpack': undefined, sse: undefined, ndjson: undefined };
+}
 
 /** The answer to a ping. It repeats the content of the ping, which has at most 125 bytes. */
 export function pongFrame(content: Buffer): ClientFrame {
@@ -57,7 +62,7 @@ function fieldsOf(entry: Entry): string {
     cachedEntry = entry;
     cachedFields = entryFields(entry);
     cachedPosition = undefined;
-    cachedFrames = {};
+    cachedFrames = noFrames();
   }
   return cachedFields;
 }
