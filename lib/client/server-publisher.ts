@@ -1,4 +1,5 @@
 /** The publisher in Node, Bun and Deno, which can also work for a group. Pages do not load this. */
+import type { RequestOptions } from 'node:http';
 import type { WireMessage } from '../wire/client.js';
 import { Consumer, type GroupLink } from '../wire/consumer.js';
 import { type ErrorBody, HalodError } from '../wire/errors.js';
@@ -58,30 +59,37 @@ export class ServerPublisher extends Publisher {
     const failures = this.#failures;
     const urls = [this.ownerOf(GROUP_PREFIX + name) ?? [], this.#urls].flat();
     const url = urls[failures % urls.length]!;
-    // not `AbortSignal.any`, which in Node 20 leaks with a signal that lives long
-    const abort = new AbortController();
-    const end = (): void => abort.abort();
-    const timer = setTimeout(end, waitMs + TIMEOUTS.silenceMs);
-    signal?.addEventListener('abort', end);
+    const method = path ? 'POST' : 'PUT';
+    const options = { method, headers: this.#headers, timeout: waitMs + TIMEOUTS.silenceMs, signal };
     try {
-      signal?.throwIfAborted();
-      const request = { method: path ? 'POST' : 'PUT', headers: this.#headers, body: JSON.stringify(fields) };
-      const response = await fetch(`${url}/v1/groups/${encodeURIComponent(name)}${path}`, {
-        ...request,
-        signal: abort.signal,
-      });
-      const answer = (await response.json()) as { error?: ErrorBody };
-      if (response.ok) return answer;
+      const { status, text } = await send(
+        `${url}/v1/groups/${encodeURIComponent(name)}${path}`,
+        options,
+        JSON.stringify(fields),
+      );
+      const answer = JSON.parse(text) as { error?: ErrorBody };
+      if (status === 200) return answer;
       const { code, message } = answer.error ?? {};
-      throw code && message ? new HalodError(code, message) : new Error(`status ${response.status}`);
+      throw code && message ? new HalodError(code, message) : new Error(`status ${status}`);
     } catch (error) {
-      this.#failures = failures + 1;
+      if (!signal?.aborted) this.#failures = failures + 1;
       if (error instanceof HalodError) throw error;
-      const { message } = ((error as Error).cause ?? error) as Error;
-      throw new HalodError('unavailable', `no node answers at ${url}: ${message}`);
-    } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', end);
+      const { message, code } = error as NodeJS.ErrnoException;
+      throw new HalodError('unavailable', `no node answers at ${url}: ${message || code}`);
     }
   }
+}
+
+/** Not with `fetch`, which would take a third of a worker's time. */
+async function send(url: string, options: RequestOptions, body: string): Promise<{ status: number; text: string }> {
+  const { request } = url.startsWith('https:') ? await import('node:https') : await import('node:http');
+  return new Promise((resolve, reject) => {
+    const call = request(url, options, (response) => {
+      const chunks: Buffer[] = [];
+      response.on('data', (chunk) => chunks.push(chunk)).on('error', reject);
+      response.on('end', () => resolve({ status: response.statusCode!, text: Buffer.concat(chunks).toString() }));
+    });
+    call.on('timeout', () => call.destroy(new Error('timeout'))).on('error', reject);
+    call.end(body);
+  });
 }
