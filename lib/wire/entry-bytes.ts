@@ -27,6 +27,7 @@ import {
   readUint32,
   S_AT,
   STAMP_AT,
+  viewOf,
   writeStamp,
   writeUint32,
 } from './entry-head.js';
@@ -72,10 +73,23 @@ export function newEntry(message: NewMessage): Entry {
   const room = fieldsBytesMax(message, tagged) + message.data.length * 3;
   if (room > POOL_BYTES / 4)
     return createEntry(message, tagged, message.channel, bytesOf(message), 0, NO_PLACE.log, 0, 0, '');
-  if (poolAt + room > pool.length) [pool, poolAt] = [Buffer.allocUnsafeSlow(POOL_BYTES), 0];
-  const start = poolAt;
+  const start = makeRoomInPool(room);
   poolAt = writeEntry(pool, start, message, tagged, NO_PLACE);
   return createEntry(message, tagged, message.channel, pool, start, NO_PLACE.log, 0, 0, '');
+}
+
+export function pooledCopyOf(entry: EntryBytes): EntryBytes {
+  const length = lengthOf(entry);
+  if (length > POOL_BYTES / 4) return { buffer: Buffer.from(viewOf(entry)), start: 0 };
+  const start = makeRoomInPool(length);
+  poolAt += entry.buffer.copy(pool, start, entry.start, entry.start + length);
+  return { buffer: pool, start };
+}
+
+/** Returns where the room starts. */
+function makeRoomInPool(bytes: number): number {
+  if (poolAt + bytes > pool.length) [pool, poolAt] = [Buffer.allocUnsafeSlow(POOL_BYTES), 0];
+  return poolAt;
 }
 
 export function bytesOf(message: NewMessage, place = NO_PLACE): Buffer {

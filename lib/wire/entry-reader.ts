@@ -366,21 +366,21 @@ export function readForwarded({ buffer, start }: EntryBytes): Entry | null {
 
 /** Reads an entry that a peer has sent for the readers of this channel. @throws Error if the bytes are malformed */
 export function readDelivered(bytes: Buffer, channel: string, others: string): Entry {
-  return checkNames(reader.toEntry(checkPlace(bytes, channel), channel, others));
-}
-
-/** Like `readDelivered`, for an entry that is kept as bytes. */
-export function checkDelivered(bytes: Buffer, channel: string): Buffer {
-  checkPlace(bytes, channel);
-  checkNames(reader);
-  return bytes;
-}
-
-/** Returns the entry's log. */
-function checkPlace(bytes: Buffer, channel: string): LogId {
   if (reader.readCheckedBody(bytes, 0, bytes.length).length !== bytes.length) malformed('length');
+  if (!reader.isOfChannel(channel)) malformed('place');
+  return checkNames(reader.toEntry(checkLog(), channel, others));
+}
+
+/** Like `readDelivered`, for an entry that is kept as bytes. Returns its channel. */
+export function checkDelivered({ buffer, start }: EntryBytes): string {
+  const { channel, user, explicitId, publisher, seq } = reader.readCheckedBody(buffer, start, buffer.length);
+  checkLog();
+  return checkNames({ channel, user, explicitId, publisher, seq }).channel;
+}
+
+function checkLog(): LogId {
   const { log } = reader;
-  return isLogId(log) && reader.isOfChannel(channel) ? log : malformed('place');
+  return isLogId(log) ? log : malformed('place');
 }
 
 let checkedPublisher = '';

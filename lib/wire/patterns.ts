@@ -2,28 +2,16 @@
  * Messages between nodes about patterns and groups, with the numbers 160 to 179. A request has a number `req`, which its answer
  * repeats. Any request may be answered with a refusal. `iteration` is the sender's table: a node with another one refuses.
  */
-import type { GapReason } from './client.js';
-import { checkDelivered } from './entry-reader.js';
 import { ERRORS, type ErrorCode } from './errors.js';
-import { bool, bytes, fail, list, text, uint } from './fields.js';
+import { bool, bytes, list, text, uint } from './fields.js';
 import { codecOf, type Field, listOf, type MessageOf, nullable, record, textUpTo } from './layouts.js';
 import { LIMITS } from './limits.js';
-import type { PatternPlace } from './pattern-position.js';
+import { type PatternItem, packItems, unpackItems } from './pattern-items.js';
 import { NOTE_NAME_BYTES_MAX, type Note } from './push.js';
-import { GAP_REASONS } from './routing.js';
 
 export const PATTERNS_FROM = 160;
 /** Nodes of this wire version or a later one know these messages. */
 export const WIRE_WITH_PATTERNS = 3;
-
-/**
- * What a reader of many channels gets: an entry, or a gap. The `channel` of a gap is '' if it may concern any of them. Thousands of
- * items wait at a time, so an entry stays in its `bytes`, which cost the garbage collector far less than its fields.
- */
-export type PatternItem = PatternPlace & { readonly channel: string } & (
-    | { readonly bytes: Buffer; readonly gap?: undefined }
-    | { readonly bytes?: undefined; readonly gap: GapReason }
-  );
 
 /** The channels that match one pattern or, with `isLiteral`, those with one of these names. */
 export interface ChannelChoice {
@@ -39,17 +27,7 @@ const ofTable = { req: uint, iteration: word };
 const ofGroup = { req: uint, group: textUpTo(LIMITS.groupNameBytesMax) };
 const indexes = listOf(uint, LIMITS.patternPageMax);
 
-const item: Field<PatternItem> = {
-  read(value) {
-    const fields = list(value, 4);
-    const [stamp, rank, name, content] = [uint(fields[0]), uint(fields[1]), channel(fields[2]), fields[3]];
-    if (typeof content === 'number')
-      return { stamp, rank, channel: name, gap: GAP_REASONS[content] ?? fail('no such reason') };
-    // a copy, because an item may be kept for much longer than its frame
-    return { stamp, rank, channel: name, bytes: checkDelivered(Buffer.from(bytes(content)), name) };
-  },
-  write: (item) => [item.stamp, item.rank, item.channel, item.bytes ?? GAP_REASONS.indexOf(item.gap)],
-};
+const items: Field<readonly PatternItem[]> = { read: (value) => unpackItems(bytes(value)), write: packItems };
 
 const note: Field<Note> = {
   read(value) {
@@ -82,8 +60,8 @@ const MESSAGES = {
       hasMore: bool,
       gapsUpTo: uint,
       missedUpTo: uint,
-      items: listOf(item),
-      deletions: listOf(item),
+      items,
+      deletions: items,
       ghosts: listOf(place),
     },
   ],
@@ -111,7 +89,7 @@ const MESSAGES = {
   /** The answer to all requests about a group. `open`: the messages up to the place `upTo` that are not acknowledged. */
   'group-answer': [
     175,
-    { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items: listOf(item) },
+    { req: uint, choice, leaseMs: uint, upTo: place, open: uint, leased: uint, setAside: uint, items },
   ],
 } as const;
 

@@ -6,7 +6,7 @@ import type { Core } from '../../lib/core/node.js';
 import { entryOf } from '../../lib/core/patterns/items.js';
 import type { PatternPage } from '../../lib/core/patterns/reads.js';
 import { HalodError } from '../../lib/wire/errors.js';
-import type { PatternItem } from '../../lib/wire/patterns.js';
+import type { PatternItem } from '../../lib/wire/pattern-items.js';
 import type { TestNode } from '../core/cluster.js';
 import { KeyedCluster } from '../core/keyed-cluster.js';
 

@@ -8,8 +8,9 @@ import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { isData } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
+import type { PatternItem } from '../../wire/pattern-items.js';
 import { formatPlace, parsePlace } from '../../wire/pattern-position.js';
-import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
+import type { PatternMessageOf } from '../../wire/patterns.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ClusterClock } from '../clock.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
@@ -23,6 +24,9 @@ import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 
 /** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
 const IDLE_SAVE_MS = 60_000;
+
+/** Counting takes as long as handing messages out, so only the answer to `group-status` has figures. */
+export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
 export interface GroupParts extends StorageParts {
   readonly clock: ClusterClock;
@@ -175,7 +179,8 @@ export class Group {
 
   #answer({ from, request }: Call): void {
     const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
-    const answer = { req: request.req, ...this.#settings, ...this.#ledger.status, items };
+    const status = request.type === 'group-status' ? this.#ledger.status : NO_STATUS;
+    const answer = { req: request.req, ...this.#settings, ...status, items };
     this.#ports.requests.send(from, { type: 'group-answer', ...answer });
   }
 
@@ -204,7 +209,7 @@ export class Group {
     const number = ++this.#readsBegun;
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
-    const query = { choice: this.#settings.choice, after, limit: LIMITS.patternPageMax, waitMs };
+    const query = { choice: this.#settings.choice, after, limit: LIMITS.patternPageMax, waitMs, isAlone: true };
     const cancel = this.#ports.reads.read(query, (result) => {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);

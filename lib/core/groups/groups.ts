@@ -5,7 +5,7 @@ import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { PatternReads } from '../patterns/reads.js';
 import type { PatternRequests } from '../patterns/requests.js';
 import { Selection } from '../patterns/selection.js';
-import { Group, type GroupParts, type GroupPorts, type WorkerRequest } from './group.js';
+import { Group, type GroupParts, type GroupPorts, NO_STATUS, type WorkerRequest } from './group.js';
 import { GroupStorage } from './storage.js';
 
 /** Groups check this often for leases and waits that have ended. */
@@ -30,11 +30,10 @@ export class Groups {
     const group = this.#load(name, storage);
     if (group === null) return requests.refuse(from, req, notFound(name));
     if (request.type !== 'group-delete') return group.onRequest(from, request);
-    const { settings, ledger } = storage.read()!;
+    const { settings } = storage.read()!;
     group.end(notFound(name).toBody());
     storage.write({ settings: null, ledger: null }, (isStored) => {
-      const status = { upTo: ledger.upTo, open: 0, leased: 0, setAside: 0, items: [] };
-      if (isStored) requests.send(from, { type: 'group-answer', req, ...settings, ...status });
+      if (isStored) requests.send(from, { type: 'group-answer', req, ...settings, ...NO_STATUS, items: [] });
       else requests.refuse(from, req);
     });
   }

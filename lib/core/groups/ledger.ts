@@ -4,8 +4,8 @@
  */
 import { idToDelete } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
+import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
-import type { PatternItem } from '../../wire/patterns.js';
 import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
@@ -19,12 +19,15 @@ const BACKOFF_MS = 1_000;
 
 export interface Task {
   readonly item: PatternItem;
+  /** The tasks of its channel, in the order of their places. */
+  readonly queue: Task[];
   tries: number;
   /** It is not handed out before this time. */
   dueAt: number;
   lease: WorkerLease | null;
+  hasEnded: boolean;
   /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
-  readonly isGone?: true;
+  readonly isGone: boolean;
 }
 
 interface WorkerLease {
@@ -49,6 +52,7 @@ type OpenRecord = PatternPlace & Pick<Task, 'tries' | 'lease'>;
 export class GroupLedger {
   /** In the order of their places. */
   #tasks: Task[] = [];
+  readonly #queues = new Map<string, Task[]>();
   #bytes = 0;
   readonly #leases = new Map<string, WorkerLease>();
   /** The place of the last message that was handed out, or up to which there is nothing to hand out. */
@@ -97,8 +101,7 @@ export class GroupLedger {
   }
 
   #handedOut(): Task[] {
-    const end = this.#tasks.findIndex(({ item }) => comparePlaces(item, this.#upTo) > 0);
-    return end < 0 ? this.#tasks : this.#tasks.slice(0, end);
+    return this.#tasks.slice(0, 1 + this.#tasks.findLastIndex(({ item }) => comparePlaces(item, this.#upTo) <= 0));
   }
 
   /** The ledger must be loaded. */
@@ -123,14 +126,21 @@ export class GroupLedger {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
       const record = comparePlaces(item, this.#upTo) > 0 ? { tries: 0, lease: null } : this.#takeRecordOf(item);
       if (record === undefined || !isWork(item)) continue;
-      const task = { item, tries: record.tries, dueAt: 0, lease: record.lease };
-      task.lease?.tasks.push(task);
-      this.#tasks.push(task);
-      this.#bytes += bytesOfItem(item);
+      this.#addTask(item, record, false);
     }
     this.#readUpTo = end;
     if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
     this.#skipIfEmpty();
+  }
+
+  #addTask(item: PatternItem, { tries, lease }: Pick<Task, 'tries' | 'lease'>, isGone: boolean): void {
+    const queue = this.#queues.get(item.channel) ?? [];
+    if (queue.length === 0) this.#queues.set(item.channel, queue);
+    const task = { item, queue, tries, dueAt: 0, lease, isGone, hasEnded: false };
+    queue.push(task);
+    lease?.tasks.push(task);
+    this.#tasks.push(task);
+    this.#bytes += bytesOfItem(item);
   }
 
   /** The open messages that were not found again were deleted, or a gap stands for them. */
@@ -139,18 +149,11 @@ export class GroupLedger {
     const channelsBySlot = new Map(gaps.map(({ item }) => [slotOfPlace(item), item.channel]));
     for (const { stamp, rank, tries, lease } of this.#toFind.splice(0)) {
       if (lease === null) continue;
-      const item = {
-        stamp,
-        rank,
-        channel: channelsBySlot.get(slotOfPlace({ stamp, rank })) ?? '',
-        gap: 'size',
-      } as const;
-      const task = { item, tries, dueAt: 0, lease, isGone: true } as const;
-      lease.tasks.push(task);
-      this.#tasks.push(task);
-      this.#bytes += bytesOfItem(item);
+      const item = gapItem(stamp, rank, channelsBySlot.get(slotOfPlace({ stamp, rank })) ?? '', 'size');
+      this.#addTask(item, { tries, lease }, true);
     }
-    for (const tasks of [this.#tasks, ...[...this.#leases.values()].map((lease) => lease.tasks)]) tasks.sort(byPlace);
+    const ofLeases = [...this.#leases.values()].map((lease) => lease.tasks);
+    for (const tasks of [this.#tasks, ...this.#queues.values(), ...ofLeases]) tasks.sort(byPlace);
   }
 
   /** The saved record of an item that was handed out before; undefined if it was acknowledged. */
@@ -167,16 +170,22 @@ export class GroupLedger {
 
   #dropDeleted(deletion: PatternItem): void {
     const id = idToDelete(fieldsOf(deletion)!);
-    const waiting = this.#tasks.filter(({ item, lease }) => item.channel === deletion.channel && lease === null);
-    const isDeleted = ({ item }: Task): boolean =>
-      item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
-    this.#remove(new Set(waiting.filter(isDeleted)));
+    const isDeleted = ({ item, lease }: Task): boolean =>
+      lease === null && item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
+    this.#remove(this.#queues.get(deletion.channel)?.filter(isDeleted) ?? []);
   }
 
-  #remove(tasks: ReadonlySet<Task>): void {
-    if (tasks.size === 0) return;
-    for (const { item } of tasks) this.#bytes -= bytesOfItem(item);
-    this.#tasks = this.#tasks.filter((task) => !tasks.has(task));
+  #remove(tasks: readonly Task[]): void {
+    if (tasks.length === 0) return;
+    for (const task of tasks) {
+      const { item, queue } = task;
+      task.hasEnded = true;
+      this.#bytes -= bytesOfItem(item);
+      if (queue[0] === task) queue.shift();
+      else queue.splice(queue.indexOf(task), 1);
+      if (queue.length === 0) this.#queues.delete(item.channel);
+    }
+    this.#tasks = this.#tasks.filter(({ hasEnded }) => !hasEnded);
     this.#skipIfEmpty();
   }
 
@@ -194,43 +203,29 @@ export class GroupLedger {
   /** Leases up to `limit` messages to one of this many waiting `workers`. Returns whether there were any. */
   lease(receipt: string, limit: number, workers: number, until: number, time: number): boolean {
     if (this.#leases.size >= LIMITS.groupLeasesMax) return false;
-    const queues = this.#freeQueues(time);
-    const tasks: Task[] = [];
+    const reached = this.#tasks.slice(0, REACH);
+    const queues = freeQueuesOf(reached, time);
+    const lease = { receipt, until, tasks: [] as Task[] };
+    let count = 0;
     let bytes = 0;
     for (const queue of queues.slice(0, Math.ceil(queues.length / workers))) {
       const mustBeAlone = queue[0]!.tries >= ALONE_FROM_TRIES;
-      if (mustBeAlone && tasks.length > 0) continue;
+      if (mustBeAlone && count > 0) continue;
       for (const task of queue) {
-        const isFull = tasks.length >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
-        if (isFull || (task.tries >= ALONE_FROM_TRIES && !mustBeAlone)) break;
-        tasks.push(task);
+        const isFull = count >= (mustBeAlone ? 1 : limit) || bytes >= ANSWER_BYTES;
+        if (isFull || (task.tries >= ALONE_FROM_TRIES && !mustBeAlone) || byPlace(task, reached.at(-1)!) > 0) break;
+        task.lease = lease;
+        count++;
         bytes += bytesOfItem(task.item);
       }
-      if (mustBeAlone || tasks.length >= limit) break;
+      if (mustBeAlone || count >= limit) break;
     }
-    if (tasks.length === 0) return false;
-    const lease = { receipt, until, tasks: tasks.sort(byPlace) };
-    for (const task of tasks) task.lease = lease;
+    if (count === 0) return false;
+    lease.tasks = this.#tasks.filter((task) => task.lease === lease);
     this.#leases.set(receipt, lease);
-    if (comparePlaces(tasks.at(-1)!.item, this.#upTo) > 0) this.#upTo = tasks.at(-1)!.item;
+    const last = lease.tasks.at(-1)!.item;
+    if (comparePlaces(last, this.#upTo) > 0) this.#upTo = last;
     return true;
-  }
-
-  /** The messages of each channel that no worker has and that does not wait, beginning with the channel of the oldest. */
-  #freeQueues(time: number): Task[][] {
-    const queues = new Map<string, Task[]>();
-    const busy = new Set<string>();
-    // of a message that is gone only the slot is known, so its worker may have any channel of that slot
-    const busySlots = new Set<number>();
-    for (const task of this.#tasks.slice(0, REACH)) {
-      const { channel } = task.item;
-      if (task.isGone) busySlots.add(slotOfPlace(task.item));
-      if (busySlots.size > 0 && busySlots.has(slotOfPlace(task.item))) busy.add(channel);
-      if (task.lease !== null || task.dueAt > time || task.tries >= LIMITS.groupTriesMax) busy.add(channel);
-      if (queues.has(channel)) queues.get(channel)!.push(task);
-      else queues.set(channel, [task]);
-    }
-    return [...queues].filter(([channel]) => !busy.has(channel)).map(([, queue]) => queue);
   }
 
   /**
@@ -242,13 +237,13 @@ export class GroupLedger {
     if (lease === undefined) return;
     this.#leases.delete(receipt);
     const [isDone, hasFailed] = [done && new Set(done), new Set(failed)];
-    const stopped = new Set<string>();
-    const finished = new Set<Task>();
+    const stopped = new Set<Task[]>();
+    const finished: Task[] = [];
     for (const [i, task] of lease.tasks.entries()) {
       task.lease = null;
       if (hasFailed.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
-      if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.item.channel);
-      if (task.isGone || !stopped.has(task.item.channel)) finished.add(task);
+      if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.queue);
+      if (task.isGone || stopped.size === 0 || !stopped.has(task.queue)) finished.push(task);
     }
     this.#remove(finished);
   }
@@ -262,7 +257,7 @@ export class GroupLedger {
         task.lease = null;
         task.tries++;
       }
-      this.#remove(new Set(tasks.filter(({ isGone }) => isGone)));
+      this.#remove(tasks.filter(({ isGone }) => isGone));
     }
   }
 
@@ -270,14 +265,26 @@ export class GroupLedger {
 
   /** The messages that have had their last try. */
   get exhausted(): Task[] {
-    return this.#handedOut().filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
+    return this.#tasks.filter(({ tries, lease }) => tries >= LIMITS.groupTriesMax && lease === null);
   }
 
   onSetAside(task: Task): void {
-    if (!this.#tasks.includes(task)) return;
+    if (task.hasEnded) return;
     this.#setAside++;
-    this.#remove(new Set([task]));
+    this.#remove([task]);
   }
+}
+
+/** The queues of the channels that no worker has and that do not wait, beginning with that of the oldest of these tasks. */
+function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
+  const isHeld = ({ lease, dueAt, tries }: Task): boolean =>
+    lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
+  // of a message that is gone only the slot is known, so its worker may have any channel of that slot
+  const busySlots = new Set(tasks.filter(({ isGone }) => isGone).map(({ item }) => slotOfPlace(item)));
+  const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
+  return tasks
+    .filter((task) => task === task.queue[0] && !task.queue.some(isHeld) && !isInBusySlot(task))
+    .map(({ queue }) => queue);
 }
 
 function byPlace(a: Task, b: Task): number {

@@ -2,8 +2,7 @@
  * Reads what the selected channels of this node have stored between two stamps, in the order of stamps. It finds the channels once,
  * and keeps them in a heap by their next entry, so each further item costs the logarithm of their number.
  */
-import { comparePlaces } from '../../wire/pattern-position.js';
-import type { PatternItem } from '../../wire/patterns.js';
+import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelStore } from '../channel/store.js';
 import { COST } from '../slices.js';
@@ -73,7 +72,7 @@ export class PatternBacklog {
     while (this.#queue.nearest !== undefined) {
       const queuedAt = this.#queue.nearest;
       const isFull = items.length >= limit || bytes >= PAGE_BYTES;
-      if (isFull && queuedAt > upTo) return { items: items.sort(comparePlaces), upTo };
+      if (isFull && queuedAt > upTo) return { items, upTo };
       const index = this.#queue.pop();
       if (this.#nextStamp(index) === queuedAt) {
         upTo = queuedAt;
@@ -85,7 +84,7 @@ export class PatternBacklog {
       this.#enqueue(index);
       yield COST.update;
     }
-    return { items: items.sort(comparePlaces), upTo: this.upTo };
+    return { items, upTo: this.upTo };
   }
 
   #enqueue(index: number): void {
@@ -119,7 +118,7 @@ export class PatternBacklog {
     const rank = channel.slot.number;
     cursor.readUpTo = stamp;
     if (channel.removedStamp > readUpTo)
-      return [{ stamp, rank: rank + RANKS.notStored, channel: channel.name, gap: channel.removalReason }];
+      return [gapItem(stamp, rank + RANKS.notStored, channel.name, channel.removalReason)];
     const store = this.#store;
     const items: PatternItem[] = [];
     while (this.#stampAt(channel, cursor.index) === stamp) {

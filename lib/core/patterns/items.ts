@@ -1,9 +1,9 @@
 /** Makes and measures the items that readers of many channels get. */
 import type { Entry } from '../../wire/entry.js';
-import { type EntryBytes, viewOf } from '../../wire/entry-head.js';
+import { lengthOf } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
+import { entryItem, type PatternItem } from '../../wire/pattern-items.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
-import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { ChannelStore } from '../channel/store.js';
 
@@ -19,25 +19,20 @@ export function slotOfPlace({ rank }: PatternPlace): number {
   return rank % SLOTS_MAX;
 }
 
-/** The item has its own copy of the entry's bytes, because compaction and deletions change those in the history. */
-export function itemOf({ stamp, rank }: PatternPlace, channel: string, entry: EntryBytes): PatternItem {
-  return { stamp, rank, channel, bytes: Buffer.from(viewOf(entry)) };
-}
-
 /** The entry at this address as an item; null if it was deleted and removes no key. */
 export function storedItem(
   store: ChannelStore,
   channel: Channel,
   address: number,
-  place: PatternPlace,
+  { stamp, rank }: PatternPlace,
 ): PatternItem | null {
   const entry = store.entryAt(channel, address);
-  return entry.isErased && entry.tagged?.key === undefined ? null : itemOf(place, channel.name, entry);
+  return entry.isErased && entry.tagged?.key === undefined ? null : entryItem(stamp, rank, channel.name, entry);
 }
 
 /** The fields of the item's entry, valid until the next call; undefined for a gap. */
-export function fieldsOf({ bytes }: PatternItem): EntryReader | undefined {
-  return bytes && reader.read(bytes, 0);
+export function fieldsOf({ gap, buffer, start }: PatternItem): EntryReader | undefined {
+  return gap === undefined ? reader.read(buffer, start) : undefined;
 }
 
 /** Undefined for a gap. */
@@ -45,6 +40,6 @@ export function entryOf(item: PatternItem): Entry | undefined {
   return fieldsOf(item)?.toEntry(reader.log, item.channel, '');
 }
 
-export function bytesOfItem({ bytes }: PatternItem): number {
-  return ITEM_BYTES + 2 * (bytes?.length ?? 0);
+export function bytesOfItem(item: PatternItem): number {
+  return ITEM_BYTES + (item.gap === undefined ? 2 * lengthOf(item) : 0);
 }

@@ -2,8 +2,9 @@
  * Entries that have reached this node after it had closed their stamps, from a node that was away. Readers may be past those stamps,
  * so each such entry gets a new place, after all that is closed. Every node is asked for each page, so this node need not be the owner.
  */
+
+import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
-import type { PatternItem } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { Copies } from '../channel/copies.js';
 import type { ChannelStore } from '../channel/store.js';
@@ -80,12 +81,12 @@ export class LateEntries {
     const [address] = channel && ghost ? store.entries.between(channel, ghost.stamp, ghost.stamp) : [];
     // of a retry that is gone, its owner reports the gap
     if (address === undefined)
-      return isRetry ? [] : [{ ...place, channel: name, gap: channel?.removalReason ?? 'size' }];
+      return isRetry ? [] : [gapItem(place.stamp, place.rank, name, channel?.removalReason ?? 'size')];
     const item = storedItem(store, channel!, address, place);
     if (item === null) return [];
     if (isRetry || !fieldsOf(item)!.isDeletion) return [item];
     // a reader would apply a late deletion to the newer messages that it has
-    return [{ stamp: place.stamp, rank: slotOfPlace(place) + RANKS.notStored, channel: name, gap: 'reset' }, item];
+    return [gapItem(place.stamp, slotOfPlace(place) + RANKS.notStored, name, 'reset'), item];
   }
 
   forgetBefore(oldest: number): void {

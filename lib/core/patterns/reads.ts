@@ -5,8 +5,9 @@
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
+import type { PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, parsePlace, placeAfter } from '../../wire/pattern-position.js';
-import type { ChannelChoice, PatternItem } from '../../wire/patterns.js';
+import type { ChannelChoice } from '../../wire/patterns.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import type { ClusterClock } from '../clock.js';
@@ -33,6 +34,8 @@ export interface PatternQuery {
   readonly limit: number;
   /** How long to wait while there is no item. */
   readonly waitMs: number;
+  /** Other readers are not likely to want the same items, so none are kept for them. */
+  readonly isAlone?: boolean;
 }
 
 export interface PatternPage {
@@ -50,6 +53,7 @@ interface Read {
   after: PatternPlace | null;
   readonly isNow: boolean;
   readonly isStart: boolean;
+  readonly isAlone: boolean;
   /** The number of the last stream that was opened before it came. */
   lastStreamId: number;
   readonly limit: number;
@@ -66,6 +70,8 @@ interface Served {
   readonly readers: Readers;
   readonly reads: Set<Read>;
   usedAt: number;
+  /** It has had a read that is not `isAlone`. */
+  isShared: boolean;
 }
 
 /** All that reads one selection. */
@@ -100,7 +106,10 @@ export class PatternReads {
   }
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
-  read({ choice, after, limit, waitMs }: PatternQuery, answer: ResultCallback<PatternPage>): () => void {
+  read(
+    { choice, after, limit, waitMs, isAlone = false }: PatternQuery,
+    answer: ResultCallback<PatternPage>,
+  ): () => void {
     const { now } = this.#parts.slices;
     const place = after === 'now' ? null : after === 'start' ? START : parsePlace(after);
     if (place !== null && place.stamp / STAMPS_PER_MS > this.#parts.clock.at(now) + CLOCKS_DIFFER_MS)
@@ -115,6 +124,7 @@ export class PatternReads {
       after: place,
       isNow: place === null,
       isStart: place === START,
+      isAlone,
       lastStreamId: this.#lastStreamId,
       limit,
       waitsUntil,
@@ -176,10 +186,11 @@ export class PatternReads {
 
   #placeParked(readers: Readers): void {
     const { parked, served } = readers;
-    const place = (read: Read, { stream, reads }: Served): void => {
-      read.round = stream.roundsBegun + 1;
+    const place = (read: Read, at: Served): void => {
+      read.round = at.stream.roundsBegun + 1;
       parked.delete(read);
-      reads.add(read);
+      at.reads.add(read);
+      at.isShared ||= !read.isAlone && !read.isNow;
     };
     // the stream that is furthest on comes first, so that those behind it lose their readers
     const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
@@ -205,7 +216,7 @@ export class PatternReads {
       clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
       onRoundEnded: (error) => this.#onRoundEnded(served, error),
     });
-    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now };
+    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now, isShared: false };
     readers.served.add(served);
     this.#served.set(stream.id, served);
     return served;
@@ -252,7 +263,7 @@ export class PatternReads {
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
-    const bytesMax = Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size);
+    const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     window?.trim(
       bytesMax,
       places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),

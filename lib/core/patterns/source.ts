@@ -3,7 +3,8 @@
  * it has noted as they were delivered. If the reader's node lets too many of those wait, they are read from the history too.
  */
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
-import type { PatternItem, PatternMessageOf } from '../../wire/patterns.js';
+import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
+import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { Channels } from '../channel/channels.js';
 import { ruleOf } from '../channel/options.js';
 import { PatternBacklog } from './backlog.js';
@@ -92,8 +93,7 @@ export class PatternSource {
     if (upTo === backlog.upTo) this.#backlog = null;
     const forgotten = Math.min(this.#forgottenUpTo(now), backlog.upTo);
     this.#gapsUpTo = Math.max(this.#gapsUpTo, backlog.gapsUpTo, forgotten);
-    if (forgotten > this.#sentUpTo && forgotten <= upTo)
-      items.push({ stamp: forgotten, rank: RANKS.ofAll, channel: '', gap: 'size' });
+    if (forgotten > this.#sentUpTo && forgotten <= upTo) items.push(gapItem(forgotten, RANKS.ofAll, '', 'size'));
     return { items, upTo };
   }
 

@@ -4,6 +4,7 @@ import { stampOf } from '../../wire/entry-head.js';
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
+import { entryItem } from '../../wire/pattern-items.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
@@ -11,7 +12,7 @@ import type { Channels } from '../channel/channels.js';
 import { longestAgeMs } from '../channel/options.js';
 import { COST, type Work } from '../slices.js';
 import { visitChannels } from './backlog.js';
-import { itemOf, RANKS } from './items.js';
+import { RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
 import type { PatternNotes } from './notes.js';
 import type { PatternRequests, RequestParts } from './requests.js';
@@ -81,7 +82,7 @@ export class PatternSources {
       const isStored = entry.kind !== 'ephemeral';
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
       const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
-      const item = itemOf({ stamp, rank: isStored ? slot : slot + RANKS.notStored }, channel, entry);
+      const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel, entry);
       for (const stream of streams) stream.source.add(item, isLate);
     }
     this.#wake(streams);

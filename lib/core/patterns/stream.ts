@@ -5,8 +5,9 @@
 import type { ErrorBody } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
+import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
-import type { ChannelChoice, PatternItem, PatternMessageOf } from '../../wire/patterns.js';
+import type { ChannelChoice, PatternMessageOf } from '../../wire/patterns.js';
 import { entryOf, RANKS } from './items.js';
 import type { PatternRequests } from './requests.js';
 import { ItemWindow } from './window.js';
@@ -165,19 +166,19 @@ export class PatternStream {
 
   #merge(window: ItemWindow, upTo: number): void {
     const isNext = (stamp: number): boolean => stamp > window.upTo && stamp <= upTo;
-    const items = this.#progress.flatMap(({ pending }) => pending.filter(({ stamp }) => isNext(stamp)));
+    // `flatMap` is ten times as slow as `concat`
+    const items = ([] as PatternItem[]).concat(
+      ...this.#progress.map(({ pending }) => pending.filter(({ stamp }) => isNext(stamp))),
+    );
     for (const owner of this.#progress) owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
     const stamp = this.#missedUpTo;
-    if (isNext(stamp)) items.push({ stamp, rank: RANKS.ofAll, channel: '', gap: 'unknown' });
+    if (isNext(stamp)) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
     items.sort(comparePlaces);
     // several nodes may report the same gap, or the same retry of a late entry
     const isRepeat = (item: PatternItem, i: number): boolean =>
       i > 0 && comparePlaces(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
     const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
     const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
-    window.append(
-      merged.map((item) => this.positionAt(item)),
-      upTo,
-    );
+    window.append(this.#gapsUpTo < window.upTo ? merged : merged.map((item) => this.positionAt(item)), upTo);
   }
 }

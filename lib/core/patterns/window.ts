@@ -1,9 +1,9 @@
 /** The items that a stream has merged lately, in their order. Its readers take their pages from here. */
 import { idToDelete } from '../../wire/entry.js';
+import { entryItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
-import type { PatternItem } from '../../wire/patterns.js';
 import { Deque } from '../memory/deque.js';
-import { bytesOfItem, fieldsOf, itemOf } from './items.js';
+import { bytesOfItem, fieldsOf } from './items.js';
 
 const PAGE_BYTES = 1024 * 1024;
 
@@ -104,7 +104,7 @@ export class ItemWindow {
       entry.valueStamp < (this.#deletions.get(`${item.channel}\n${id}`) ?? 0);
     if (!isDeletedBy('') && !isDeletedBy(entry.deletedAs)) return item;
     if (entry.tagged?.key === undefined) return null;
-    const erased = { ...itemOf(item, item.channel, entry), via: item.via };
+    const erased = { ...entryItem(item.stamp, item.rank, item.channel, entry), via: item.via };
     fieldsOf(erased)!.erase();
     return erased;
   }

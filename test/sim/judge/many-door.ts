@@ -5,8 +5,8 @@ import type { Core } from '../../../lib/core/node.js';
 import { entryOf } from '../../../lib/core/patterns/items.js';
 import type { PatternPage } from '../../../lib/core/patterns/reads.js';
 import { wireMessageOf } from '../../../lib/wire/codec-client.js';
+import type { PatternItem } from '../../../lib/wire/pattern-items.js';
 import { formatPlace } from '../../../lib/wire/pattern-position.js';
-import type { PatternItem } from '../../../lib/wire/patterns.js';
 import { eventsOf, LEASE_MS, type ManyDoor, type SeenItem, WAIT_MS } from '../model/many-readers.js';
 import { NodeDoor } from './node-door.js';
 

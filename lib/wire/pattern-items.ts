@@ -1,0 +1,90 @@
+/**
+ * What a reader of many channels gets: entries and gaps, each at a place. Between nodes, those of one page are packed together
+ * (bytes.ts), where `reason` is 0 for an entry:
+ *
+ *   (stamp  rank  reason  (entry | channel))*
+ */
+import { ByteReader, ByteWriter, malformed } from './bytes.js';
+import type { GapReason } from './client.js';
+import { pooledCopyOf } from './entry-bytes.js';
+import { type EntryBytes, lengthOf } from './entry-head.js';
+import { checkDelivered } from './entry-reader.js';
+import { LIMITS } from './limits.js';
+import type { PatternPlace } from './pattern-position.js';
+import { GAP_REASONS } from './routing.js';
+
+/** The maximum size of three numbers. */
+const FIELDS_BYTES_MAX = 3 * 8;
+const NO_ENTRY: EntryBytes = { buffer: Buffer.alloc(0), start: 0 };
+
+/** Thousands of items wait at a time, so an entry stays in its bytes, which cost the garbage collector far less than its fields. */
+export interface PatternItem extends PatternPlace, EntryBytes {
+  /** '' for a gap that may concern any of the channels. */
+  readonly channel: string;
+  /** Undefined for an entry. */
+  readonly gap: GapReason | undefined;
+}
+
+/** The item has its own copy of the bytes, because those in the history may change, and those in a frame would keep all of it. */
+export function entryItem(stamp: number, rank: number, channel: string, entry: EntryBytes): PatternItem {
+  return newItem(stamp, rank, channel, undefined, pooledCopyOf(entry));
+}
+
+export function gapItem(stamp: number, rank: number, channel: string, reason: GapReason): PatternItem {
+  return newItem(stamp, rank, channel, reason, NO_ENTRY);
+}
+
+/** All items are created here, so that they share one hidden class in V8. */
+function newItem(
+  stamp: number,
+  rank: number,
+  channel: string,
+  gap: GapReason | undefined,
+  { buffer, start }: EntryBytes,
+): PatternItem {
+  return { stamp, rank, via: undefined, channel, gap, buffer, start };
+}
+
+class ItemsWriter extends ByteWriter {
+  add(item: PatternItem): void {
+    const { stamp, gap, start } = item;
+    const length = gap === undefined ? lengthOf(item) : 2 + LIMITS.channelBytesMax;
+    this.reserve(FIELDS_BYTES_MAX + length);
+    this.uint(stamp);
+    this.uint(item.rank);
+    this.uint(gap === undefined ? 0 : 1 + GAP_REASONS.indexOf(gap));
+    if (gap === undefined) this.at += item.buffer.copy(this.buffer, this.at, start, start + length);
+    else this.text(item.channel);
+  }
+}
+
+class ItemsReader extends ByteReader {
+  readAll(): PatternItem[] {
+    const items: PatternItem[] = [];
+    while (!this.atEnd) {
+      const [stamp, rank, reason] = [this.uint(), this.uint(), this.uint()];
+      if (reason === 0) {
+        const entry = { buffer: this.buffer, start: this.skip(0) };
+        this.skip(lengthOf(entry));
+        items.push(entryItem(stamp, rank, checkDelivered(entry), entry));
+      } else {
+        const gap = GAP_REASONS[reason - 1] ?? malformed('reason');
+        items.push(gapItem(stamp, rank, this.text(LIMITS.channelBytesMax), gap));
+      }
+    }
+    return items;
+  }
+}
+
+const writer = new ItemsWriter(1_024);
+
+export function packItems(items: readonly PatternItem[]): Uint8Array {
+  writer.clear();
+  for (const item of items) writer.add(item);
+  return writer.slice(0, writer.length);
+}
+
+/** @throws Error if the bytes are malformed */
+export function unpackItems(bytes: Uint8Array): readonly PatternItem[] {
+  return new ItemsReader(bytes).readAll();
+}
