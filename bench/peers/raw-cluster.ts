@@ -24,6 +24,6 @@ export const rawCluster: ComparedSystem = {
   title: 'bare Node relays',
   configuration: '`ws` 8 and plain TCP; the owner waits for one other node to confirm each message, but none stores it',
   isClustered: true,
-  workloads: ['unicast', 'latency'],
+  workloads: ['unicast', 'latency', 'cold', 'flat'],
   start,
 };

@@ -45,7 +45,7 @@ export const flat: Workload = {
   ],
   headlines: ['eachMicros', 'oneMicros'],
   // only systems whose nodes are linked directly: with a broker between them, this would measure the broker
-  fits: ({ name }) => ['halod', 'halod-earlier', 'nats'].includes(name),
+  fits: ({ name }) => ['halod', 'halod-earlier', 'nats', 'raw-cluster'].includes(name),
   variants: [3, 12].map((nodes) => ({
     name: `${nodes} nodes`,
     nodes,
@@ -57,14 +57,16 @@ export const flat: Workload = {
     }),
     async run(testbed, { seconds }) {
       const users = Array.from({ length: PER_NODE.users * nodes }, (_, user) => user);
-      const anyNode = users.map((user) => user % nodes);
-      const owners = testbed.system.name === 'nats' ? null : await ownersOf(testbed, users);
+      // the other systems serve a reader at the node `user % nodes`
+      const anyNode = users.map((user) => Math.floor(user / nodes) % nodes);
+      const isHalod = testbed.system.name.startsWith('halod');
+      const owners = isHalod ? await ownersOf(testbed, users) : users.map((user) => user % nodes);
       await testbed.connectAll();
       await testbed.publisher.route(anyNode);
       await floodUntilWarm(testbed, PER_NODE.warmUpDeliveries * nodes, WARM_UP_MS_MAX);
       return {
         ...(await measure(testbed, 'each', anyNode, seconds)),
-        ...(owners && (await measure(testbed, 'owner', owners, seconds))),
+        ...(await measure(testbed, 'owner', owners, seconds)),
         ...(await measure(testbed, 'one', [], seconds)),
       };
     },
