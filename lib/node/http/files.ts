@@ -7,7 +7,8 @@ import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import type { ServerResponse } from 'node:http';
 import { extname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { gzipSync } from 'node:zlib';
+import { promisify } from 'node:util';
+import { gzip } from 'node:zlib';
 import { OptionError } from '../../config/options.js';
 import { HalodError } from '../../wire/errors.js';
 import type { Target } from './request.js';
@@ -93,11 +94,11 @@ export class StaticFiles {
 
   /** Sends the file. If there is none, sends nothing and resolves with false. */
   async send({ path, search }: Target, response: ServerResponse): Promise<boolean> {
-    this.#files ??= this.#load();
     const name = nameOf(path);
     const isOfPage = this.#hasConsolePage && /^\/console(?:\/?$|\/assets\/)/.test(name);
     if (isOfPage) this.#pageFiles ??= loadConsolePage();
-    const files = await (isOfPage ? this.#pageFiles! : this.#files);
+    else this.#files ??= this.#load();
+    const files = await (isOfPage ? this.#pageFiles : this.#files)!;
     const file = files.get(name) ?? (name.endsWith('/') ? files.get(`${name}index.html`) : undefined);
     if (file === undefined) {
       // links in a directory's page need the slash; the location is relative, because the node may be below a path
@@ -178,7 +179,7 @@ async function addClientScripts(files: Map<string, StaticFile>): Promise<void> {
   const exports = 'export const { connect, publisher, slotOf, ERRORS, HalodError } = halod;\n';
   for (const [path, text] of Object.entries({ '/v1/client.js': script, '/v1/client.mjs': script + exports })) {
     const etag = `W/"${digestOf(text)}"`;
-    files.set(path, { type: TYPES['.js']!, bytes: Buffer.from(text), etag, gzipped: gzipSync(text) });
+    files.set(path, { type: TYPES['.js']!, bytes: Buffer.from(text), etag, gzipped: await promisify(gzip)(text) });
   }
 }
 
