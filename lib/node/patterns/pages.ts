@@ -1,6 +1,6 @@
 /** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
 import type { ClientAccess } from '../../core/access/revocations.js';
-import { entryOf } from '../../core/patterns/items.js';
+import { bytesOfItem, entryOf } from '../../core/patterns/items.js';
 import type { PatternStatePage } from '../../core/patterns/questions.js';
 import type { PatternPage } from '../../core/patterns/reads.js';
 import type { PatternGap } from '../../wire/client.js';
@@ -39,8 +39,10 @@ export interface ReadPage extends PageAnswer {
   readonly messages: readonly HistoryMessage[];
 }
 
-/** All readers of an item share its message, and so its JSON. */
-const messages = new WeakMap<PatternItem, HistoryMessage>();
+/** Those of the latest pages, which the garbage collector copies quickly, unlike those of whole windows. */
+const SHARED_BYTES_MAX = 2 * 1024 * 1024;
+/** Readers that get an item at about the same time share its message, and so its JSON. */
+let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
 
 /** `after` may also be `state`, or the position of a page of the state. @throws HalodError */
 export function readPageOrState(
@@ -66,6 +68,7 @@ export async function readPage(
   const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
   const channels = items.map(({ channel }) => channel).filter((channel) => channel !== '');
   const allowed = await allowedOf(client, match, channels, context);
+  if (shared.bytes > SHARED_BYTES_MAX) shared = { messages: new Map(), bytes: 0 };
   const shown: HistoryMessage[] = [];
   const gaps: PatternGap[] = [];
   for (const item of items) {
@@ -80,10 +83,11 @@ export async function readPage(
 }
 
 function messageOf(item: PatternItem): HistoryMessage {
-  let message = messages.get(item);
+  let message = shared.messages.get(item);
   if (message === undefined) {
     message = new HistoryMessage(entryOf(item)!, formatPlace(item));
-    messages.set(item, message);
+    shared.messages.set(item, message);
+    shared.bytes += bytesOfItem(item);
   }
   return message;
 }
