@@ -169,9 +169,8 @@ export class PatternRequests {
     }
   }
 
-  /** Calls `run` after `RETRY_MS`. */
-  later(run: () => void): void {
-    this.#timers.push({ at: this.#parts.slices.now + RETRY_MS, run });
+  later(run: () => void, at = this.#parts.slices.now + RETRY_MS): void {
+    this.#timers.splice(1 + this.#timers.findLastIndex((timer) => timer.at <= at), 0, { at, run });
     this.#parts.core.requestFlush();
   }
 
