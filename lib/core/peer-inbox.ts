@@ -30,10 +30,13 @@ export class PeerInbox {
 
   #onReplication(from: NodeId, m: ReplicationMessage, hasSameTable: boolean, now: number): void {
     const { membership, presence } = this.#parts;
-    // the answer would renew the lease of a node that has been replaced
-    if (m.type === 'ask' && m.slots.length === 0 && membership.get(from)?.state === 'failed') return;
-    // A joining node must have its rosters before it takes slots over. Until then its request is dropped, and it asks again.
-    if (m.type === 'ask' && membership.get(from)?.record.state === 'joining' && !presence.hasPrepared(from)) return;
+    if (m.type === 'ask') {
+      const member = membership.get(from);
+      // the answer would renew the lease of a node that has been replaced
+      if (member === undefined || (member.state === 'failed' && m.slots.length === 0)) return;
+      // A joining node must have its rosters before it takes slots over. Until then its request is dropped, and it asks again.
+      if (member.record.state === 'joining' && !presence.hasPrepared(from)) return;
+    }
     this.#parts.channels.onMessage(from, m, hasSameTable, now);
     if (m.type !== 'inventory') return;
     this.#parts.lostLogs.onInventory(from, m.slots, m.held);

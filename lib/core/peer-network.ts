@@ -222,10 +222,9 @@ export class PeerNetwork {
     const [viewDigest, iteration] = [this.#parts.membership.digest(), this.#parts.placement.table.iteration];
     for (const [to, outbox] of this.#outboxes) {
       if (what === 'urgent' && !outbox.isUrgent) continue;
-      // a joining node may forward publishes before this one has its record, and would wait for the answers until its deadline
-      const urlOfStranger = outbox.hasAnswers && this.#linked.has(to) ? '' : undefined;
       for (const messages of outbox.take()) {
-        const url = this.#urlOf(to) ?? urlOfStranger;
+        // a node that joins or returns may send requests before this one has its record, and then waits for the answers
+        const url = this.#urlOf(to) ?? (this.#linked.has(to) ? '' : undefined);
         if (url === undefined) this.#outboxes.delete(to);
         else this.#parts.ports.sendFrame(to, url, encodeFrame(viewDigest, iteration, messages));
       }

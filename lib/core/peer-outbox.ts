@@ -22,10 +22,6 @@ export class PeerOutbox {
     return this.#frames.length > 0 || (this.#forwards?.length ?? 0) > 0;
   }
 
-  get hasAnswers(): boolean {
-    return (this.#answers?.length ?? 0) > 0;
-  }
-
   add(message: EncodedMessage): void {
     // so that a read, for example, does not overtake a publish
     this.#endBatch('forwards', this.#forwards);
