@@ -106,6 +106,21 @@ test('a group gets a gap for messages that the history no longer has', (t) => {
   t.deepEqual(shown(cluster.next().items), ['gap in order:a', 'a2']);
 });
 
+test('a group goes on while keys fill their memory, and a new one is refused at once', (t) => {
+  const cluster = withGroup(['a1'], undefined, new PatternCluster(1, { historyBytesPerNode: 200_000 }));
+  let keys = 0;
+  for (const length of [10_000, 1])
+    while (cluster.send('x'.repeat(length), { channel: 'board', key: `key${keys}` }).ok) keys++;
+  for (let i = 0; i < 100; i++) cluster.send('b', { channel: 'order:b' });
+  const batch = cluster.next();
+  t.true(batch.items.length >= 100);
+  cluster.ack(batch);
+  const settings = { choice: { names: ['room:*'], isLiteral: false }, leaseMs: 1_000 };
+  t.throws(() => cluster.call(({ groupCalls }, answer) => groupCalls.put('other', settings, answer)), {
+    code: 'keys-full',
+  });
+});
+
 test('the same group again changes nothing, another one with its name is refused, and a deleted one is gone', (t) => {
   const cluster = withGroup(['a1']);
   cluster.putGroup('order:*');

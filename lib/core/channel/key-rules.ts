@@ -1,6 +1,7 @@
 /** Decides at the owner whether a message may set a key, or edit or delete another message. */
 import { ANONYMOUS, idToDelete } from '../../wire/entry.js';
 import { lengthOf } from '../../wire/entry-head.js';
+import { GROUP_PREFIX } from '../../wire/groups.js';
 import { type AppendResult, type Entry, refusal } from '../types.js';
 import type { Channel } from './channel.js';
 import { findMessage, idEditedBy } from './edits.js';
@@ -27,7 +28,8 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   const ofChannel = keys.of(entry.channel);
   const hasValue = isShown(ofChannel?.newestOf(key));
   if (entry.ifAbsent && hasValue) return KEY_EXISTS;
-  if (entry.data === 'null') return null;
+  // a group that could not store its position would stop, although its workers may be the ones that remove keys
+  if (entry.data === 'null' || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
   if (!hasValue && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);

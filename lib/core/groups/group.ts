@@ -191,8 +191,8 @@ export class Group {
     this.#saving = this.#unsaved.splice(0);
     this.#needsSave = false;
     this.#savedStamp = ledger.upTo.stamp;
-    this.#storage.write({ ledger }, (isStored) => {
-      if (!isStored) return this.end();
+    this.#storage.write({ ledger }, ({ ok }) => {
+      if (!ok) return this.end();
       for (const call of this.#saving!) this.#answer(call);
       this.#saving = null;
       this.schedule();

@@ -32,8 +32,8 @@ export class Groups {
     if (request.type !== 'group-delete') return group.onRequest(from, request);
     const { settings } = storage.read()!;
     group.end(notFound(name).toBody());
-    storage.write({ settings: null, ledger: null }, (isStored) => {
-      if (isStored) requests.send(from, { type: 'group-answer', req, ...settings, ...NO_STATUS, items: [] });
+    storage.write({ settings: null, ledger: null }, ({ ok }) => {
+      if (ok) requests.send(from, { type: 'group-answer', req, ...settings, ...NO_STATUS, items: [] });
       else requests.refuse(from, req);
     });
   }
@@ -53,9 +53,9 @@ export class Groups {
       );
     const ledger = { upTo: after, open: [], leases: [], setAside: 0 };
     // equal settings are written again too, because the first write may not be committed yet
-    storage.write({ ...(existing === null && { ledger }), settings: { choice, leaseMs } }, (isStored) => {
-      if (isStored) this.onRequest(from, { type: 'group-status', req, group });
-      else requests.refuse(from, req);
+    storage.write({ ...(existing === null && { ledger }), settings: { choice, leaseMs } }, (result) => {
+      if (result.ok) this.onRequest(from, { type: 'group-status', req, group });
+      else requests.refuse(from, req, result.code === 'keys-full' ? result : undefined);
     });
   }
 

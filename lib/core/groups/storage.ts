@@ -8,6 +8,7 @@ import type { Basics } from '../basics.js';
 import type { Channels } from '../channel/channels.js';
 import { isShown } from '../channel/keys.js';
 import { entryOfValue } from '../channel/values.js';
+import type { AppendResult } from '../types.js';
 import type { SavedLedger } from './ledger.js';
 import { GROUP_PREFIX } from './names.js';
 
@@ -59,17 +60,17 @@ export class GroupStorage {
     return isShown(newest) ? JSON.parse(entryOfValue(store, keys!, newest!).data as string) : null;
   }
 
-  /** Null removes a key. `done` is told whether all values are committed; after false they may be or not. */
-  write(values: { readonly [Key in keyof Values]?: Values[Key] | null }, done: (isStored: boolean) => void): void {
+  /** Null removes a key. `done` gets the first failure, after which the values may be committed or not, or else the last success. */
+  write(values: { readonly [Key in keyof Values]?: Values[Key] | null }, done: (result: AppendResult) => void): void {
     const { channels, core, slices } = this.#parts;
     let left = Object.keys(values).length;
     for (const [key, value] of Object.entries(values)) {
       const message = { channel: this.#channel, user: '', explicitId: core.newId(), publisher: '', seq: 0 };
       const entry = newEntry({ ...message, key, data: JSON.stringify(value) });
-      const onResult = ({ ok }: { readonly ok: boolean }): void => {
+      const onResult = (result: AppendResult): void => {
         if (left === 0) return;
-        left = ok ? left - 1 : 0;
-        if (left === 0) done(ok);
+        left = result.ok ? left - 1 : 0;
+        if (left === 0) done(result);
       };
       channels.append({ entry, firstTriedAt: slices.now, done: onResult }, slices.now);
     }
