@@ -16,7 +16,7 @@ test('values outlive the count and the age of history, and then every node that 
   ] as const)
     cluster.set(key, value);
   cluster.run(90_000);
-  t.is(cluster.ownerOf('room').core.channels.store.channel('room'), undefined);
+  t.is(cluster.ownerOf('room').core.channels.store.channel('room')!.length, 0);
   for (const first of cluster.live) {
     cluster.add();
     cluster.kill(first);

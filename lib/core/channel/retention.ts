@@ -109,7 +109,9 @@ export class Retention {
     if (now >= this.#keepsProducersUntil) store.deduplicator.expireProducers(channel, now - publisherTtlMs);
     if (channel.length > 0 || channel.producers.size > 0) return;
     const idleMs = now - channel.lastEntryAt;
-    if (idleMs >= emptyChannelTtlMs) store.forgetChannel(channel);
+    // a reader that has been away since before the first value needs a gap, to load the state again
+    const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
+    if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);
     else if (idleMs >= CHECK_ALL_MS && store.bytes > historyBytesPerNode * NEARLY_FULL_SHARE)
       store.evictChannel(channel);
   }
