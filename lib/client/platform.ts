@@ -30,7 +30,7 @@ export const WEB: Platform = {
   async loadSocket(apiKey) {
     if (typeof WebSocket === 'undefined') throw new HalodError('bad-request', 'this platform has no WebSocket');
     if (apiKey !== undefined)
-      throw new HalodError('bad-request', 'only the package ws can send an API key over WebSocket');
+      throw new HalodError('bad-request', 'an API key needs the package ws');
     return (url, protocol) => new WebSocket(url, protocol) as PlatformSocket;
   },
   watch(check) {

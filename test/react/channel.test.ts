@@ -19,10 +19,11 @@ import { until } from '../client/cluster.js';
 import { MemoryStorage } from '../sim/model/memory-storage.js';
 
 const window = new Window();
+// since Node 21 it exists, and has no setter
+Object.defineProperty(globalThis, 'navigator', { value: window.navigator, configurable: true });
 Object.assign(globalThis, {
   window,
   document: window.document,
-  navigator: window.navigator,
   IS_REACT_ACT_ENVIRONMENT: true,
 });
 // imported last, because it looks for a DOM when it is loaded
