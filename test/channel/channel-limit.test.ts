@@ -12,6 +12,7 @@ test('a node with too many channels forgets those with the oldest messages', asy
     timeAt: (now) => now,
     slices: new Slices(() => undefined),
     isServed: () => true,
+    isReadable: () => false,
     onGap: () => undefined,
   });
   const slot = store.slot(0);

@@ -13,7 +13,14 @@ const OPTIONS = { ...CHANNELS_DEFAULTS, history: { messages: 1e6, bytes: 1e9, ag
 /** A channel with entries from three logs, whose stamps may overlap or be equal. They arrive one log after the other. */
 function channelOf(writers: readonly (readonly [log: number, step: number])[], removed: number) {
   const slices = new Slices(() => undefined);
-  const ports = { slotOf: () => 0, timeAt: () => 0, slices, isServed: () => false, onGap: () => undefined };
+  const ports = {
+    slotOf: () => 0,
+    timeAt: () => 0,
+    slices,
+    isServed: () => false,
+    isReadable: () => false,
+    onGap: () => undefined,
+  };
   const store = new ChannelStore(OPTIONS, ports);
   const logs = ['A', 'B', 'C'].map((letter) =>
     store.addLog(letter.repeat(8) as LogId, store.slot(0), { node: 'n' as NodeId, generation: 1 }, 0),

@@ -21,6 +21,7 @@ function storeAt(time: number): ChannelStore {
     timeAt: () => time,
     slices: new Slices(() => undefined),
     isServed: () => true,
+    isReadable: () => false,
     onGap: () => undefined,
   });
 }

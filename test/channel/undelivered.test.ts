@@ -9,7 +9,13 @@ import type { LogId, NodeId } from '../../lib/wire/ids.js';
 test('retention keeps messages beyond the limit until they are delivered', (t) => {
   const ports = { timeAt: (now: number) => now, isTimeKnown: () => true, slices: new Slices(() => undefined) };
   const options = { ...CHANNELS_DEFAULTS, history: { ...CHANNELS_DEFAULTS.history, messages: 2 } };
-  const store = new ChannelStore(options, { ...ports, slotOf: () => 0, isServed: () => true, onGap: () => undefined });
+  const store = new ChannelStore(options, {
+    ...ports,
+    slotOf: () => 0,
+    isServed: () => true,
+    isReadable: () => false,
+    onGap: () => undefined,
+  });
   const log = store.addLog('log12345' as LogId, store.slot(0), { node: 'n' as NodeId, generation: 1 }, 0, true);
   const channel = store.addChannel('room', store.slot(0), 0);
   for (const explicitId of 'abcdef')

@@ -11,7 +11,12 @@ import type { NodeId } from '../../lib/wire/ids.js';
 test('a joining node waits for every live member, also before it has adopted a table with them', (t) => {
   const [self, a, b, failed] = ['self', 'a', 'b', 'failed'] as [NodeId, NodeId, NodeId, NodeId];
   const ports = { slotOf: () => 0, timeAt: (now: number) => now, slices: new Slices(() => undefined) };
-  const store = new ChannelStore(CHANNELS_DEFAULTS, { ...ports, isServed: () => false, onGap: () => undefined });
+  const store = new ChannelStore(CHANNELS_DEFAULTS, {
+    ...ports,
+    isServed: () => false,
+    isReadable: () => false,
+    onGap: () => undefined,
+  });
   const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, () => false);
   const handover = new Handover(store, copies, ports.slices, ports.timeAt);
   const members = [self, a, b, failed].map((id) => ({ id, weight: 1, zone: '', live: id !== failed }));

@@ -81,8 +81,10 @@ export class Channels {
       },
       onRegained: (now) => this.#takeover.askAgain(now),
     });
+    const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.store = new ChannelStore(options, {
       ...ports,
+      isReadable,
       isServed: (slot) => this.serves(slot),
       onGap: (channel, now) => this.#delivery.addGap(channel, now),
     });
@@ -101,7 +103,6 @@ export class Channels {
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#eviction = new Eviction(this.store, ports);
-    const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
     this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () => this.#journal?.rewriteSoon());
   }

@@ -47,6 +47,7 @@ const EVICTED_KEPT_MS_MIN = 3_600_000;
 
 export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 'slices' | 'onLate'> {
   isServed(slot: Slot): boolean;
+  isReadable(channel: string): boolean;
   /** Readers of the channel miss entries that will not come. */
   onGap(channel: Channel, now: number): void;
 }
@@ -399,8 +400,9 @@ export class ChannelStore {
     const entry = this.entries.at(address);
     const id = isFree ? 'free' : reason === 'size' ? 'pass on' : 'remember';
     this.deduplicator.onEntryRemoved(channel, entry, id, now);
-    if (entry.hasTags && entry.tagged!.ifAbsent && !isFree && entry.s <= part.log.committed)
-      this.deduplicator.onWinnerRemoved(channel, entry, id);
+    // only an owner that has all earlier entries knows that no other claim has beaten this one
+    const hasWon = entry.tagged?.ifAbsent && !isFree && this.#ports.isReadable(channel.name);
+    if (hasWon) this.deduplicator.onWinnerRemoved(channel, entry, id);
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
