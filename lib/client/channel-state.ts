@@ -113,10 +113,10 @@ export class ChannelState {
 }
 
 /**
- * Whether the state comes from a node that lacks the reader's last entry, as happens just after a restore. The state
- * may then lack earlier values too, and they will not arrive as messages. `read` is the reader's position.
+ * Whether the state comes from a node that lacks entries that the reader has, as happens just after a restore or a split.
+ * Their values will not arrive as messages. `read` is the reader's position.
  */
 export function isBehind(statePosition: string, read = '1~'): boolean {
-  const last = [...parsePosition(read)].pop();
-  return last !== undefined && !isLostName(last[0]) && (parsePosition(statePosition).get(last[0]) ?? 0) < last[1];
+  const state = parsePosition(statePosition);
+  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && (state.get(log) ?? 0) < s);
 }
