@@ -136,7 +136,8 @@ export class Delivery {
     const gap = this.#gaps.get(channel);
     if (gap === undefined) return;
     this.#gaps.delete(channel);
-    this.#ports.gapFound(channel.name, gap, now);
+    // a clearing among the missed entries may have become known only after the gap
+    this.#ports.gapFound(channel.name, channel.removalReason === 'reset' ? { ...gap, reason: 'reset' } : gap, now);
     this.#store.onMissed(channel, channel.removedStamp || channel.lastStamp);
   }
 
