@@ -92,8 +92,13 @@ export class KeyUpkeep {
   /** Publishes the right value or edit once more, with a higher version than any that readers have, so that all of them agree. */
   #settle(name: string, { channel, key, replaces, user, version, value }: Dispute): void {
     const store = this.#store;
-    // the dispute of a hidden value waits until that value is shown again or removed
-    if (key !== undefined && store.keys.of(channel)?.newestOf(key)?.isHidden) return;
+    const keys = store.keys.of(channel);
+    const newest = key === undefined ? undefined : keys?.newestOf(key);
+    if (newest?.isHidden) {
+      // the dispute waits until the value is shown again or removed, but all readers have to hide it meanwhile
+      if (newest.version < version) this.#repeat(keys!, newest, { hidden: true }, version);
+      return;
+    }
     store.keys.disputes.delete(name);
     if (key === undefined) {
       const held = store.channel(channel);
@@ -104,9 +109,8 @@ export class KeyUpkeep {
     // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
     const right = value ?? findValues(store, channel, new Set([key]))[0];
     const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
-    const newest = store.keys.of(channel)?.newestOf(key)?.version;
     const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
-    this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest)) });
+    this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest?.version)) });
   }
 
   /**
@@ -128,11 +132,11 @@ export class KeyUpkeep {
     return true;
   }
 
-  #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }): void {
+  #repeat(keys: Keys, value: Newest, { hidden }: { readonly hidden: boolean }, after = value.version): void {
     const entry = entryOfValue(this.#store, keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
-    const version = this.#versionAfter(value.version);
+    const version = this.#versionAfter(after);
     this.#publish({ channel, user, data, key: value.key, while: tagged!.while, version, repeats, hidden });
   }
 
