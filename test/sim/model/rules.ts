@@ -139,11 +139,13 @@ class Judge {
     const earlier = channel.writes.filter((other) => other !== write && other.calledAt <= returnedAt);
     switch (write.outcome) {
       case 'exists':
-        return earlier.some((set) =>
-          set.outcome === 'exists'
-            ? hasSameId(set, write)
-            : set.kind === 'set' && set.key === write.key && !channel.isOutdated(set, calledAt),
-        );
+        return earlier.some((set) => {
+          // the repeat of a claim that has lost is refused too, also if it had won on one side of a split
+          const mayHaveLost = set.outcome === 'exists' || (set.ifAbsent && this.#isDivided(set));
+          if (mayHaveLost && hasSameId(set, write)) return true;
+          const mayBeValue = set.outcome !== 'exists' && set.kind === 'set' && set.key === write.key;
+          return mayBeValue && !channel.isOutdated(set, calledAt);
+        });
       case 'ended':
         return earlier.some((end) => end.kind === 'end' && channel.deletionOf(end, calledAt) === undefined);
       case 'deleted':
