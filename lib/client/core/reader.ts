@@ -29,8 +29,6 @@ interface KnownId {
   /** Null for a deletion, whose id stays taken even if the history is deleted. '' if the log is unknown. */
   readonly log: string | null;
   readonly time?: number;
-  /** `#gapCount` at that time. */
-  readonly gapCount: number;
 }
 
 export class ChannelReader {
@@ -73,7 +71,7 @@ export class ChannelReader {
     this.channel = channel;
     this.startAt(after);
     for (const [publisher, seq] of restored?.marks ?? []) this.#noteProgress(publisher, seq, this.#vector.format());
-    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '', gapCount: 0 });
+    for (const id of restored?.ids ?? []) this.#ids.set(id, { log: '' });
   }
 
   /** Sets the start, and forgets any earlier progress. */
@@ -156,7 +154,7 @@ export class ChannelReader {
       remember(
         this.#ids,
         identityOf(m.user, m.id),
-        { log: m.delete ? null : log, time: m.time, gapCount: this.#gapCount },
+        { log: m.delete ? null : log, time: m.time },
         CLIENT_LIMITS.idsPerChannel,
       );
     return position;
@@ -224,8 +222,6 @@ export class ChannelReader {
   #hasId(m: WireMessage, log: string): boolean {
     const known = this.#ids.get(identityOf(m.user, m.id));
     if (known) {
-      // after a gap the nodes may have forgotten the id and stored the value again, and the client's state must match theirs
-      if (m.key && known.gapCount !== this.#gapCount) return false;
       // the same id twice in one log is a new message: an owner only reuses an id that became free after its message was removed
       const isNear = Math.abs(m.time - (known.time ?? m.time)) <= TIMEOUTS.idTtlMs;
       return isNear && (m.seq !== undefined || known.log !== log);
