@@ -11,7 +11,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { type Facts, type Run, readFacts, readRun, type Survivor } from '../../wire/push.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
 import { Contradiction } from '../errors.js';
-import { type Copies, ROLE } from './copies.js';
+import type { Copies } from './copies.js';
 import type { Delivery } from './delivery.js';
 import { learnCensus, learnRemoved } from './gone.js';
 import { keptNameOf } from './keys.js';
@@ -52,7 +52,7 @@ export class Receiver {
   /** What the next census in this push lists. */
   #survivors: readonly Survivor[] = [];
   #twoOwners = 0;
-  /** Requests about slots that this node still serves. It answers them when the tables agree, or at `until`. */
+  /** Requests about slots that this node still owns. It answers them when the tables agree, or at `until`. */
   #asks: WaitingAsk[] = [];
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, ports: Pick<ChannelsPorts, 'received'>) {
@@ -257,17 +257,17 @@ export class Receiver {
 
   /**
    * The peer asks what this node holds of these slots. It gets the entries that it lacks, and then a list of the logs held here.
-   * `hasSameTable`: both nodes use the same table. If not, this node may still accept publishes to a slot that the peer takes
+   * `hasSameTable`: both nodes use the same table. If not, this node may still, or soon, accept publishes to a slot that the peer takes
    * over. Then it first waits for its next table, so that the peer does not judge keys while this node still does.
    */
   onAsk(peer: Peer, ask: Ask, hasSameTable: boolean, now: number): void {
     if (!ask.slots.every((slot) => this.#copies.slotExists(slot))) malformed('no such slot');
-    const stillServes = !hasSameTable && ask.slots.some((slot) => this.#copies.role(slot) === ROLE.serving);
-    if (!stillServes || this.#asks.length >= LIMITS.slotQuestionsMax) return this.#answer(peer, ask, now);
+    const stillOwns = !hasSameTable && ask.slots.some((slot) => this.#copies.owns(slot));
+    if (!stillOwns || this.#asks.length >= LIMITS.slotQuestionsMax) return this.#answer(peer, ask, now);
     this.#asks.push({ peer, ask, until: now + this.#store.options.takeoverTimeoutMs / 2, hasEntries: false });
   }
 
-  /** When to answer even if this node still serves the slots. */
+  /** When to answer even if this node still owns the slots. */
   get answerAt(): number {
     return this.#asks.reduce((at, { until }) => Math.min(at, until), Number.POSITIVE_INFINITY);
   }
