@@ -27,7 +27,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   const { keys } = store;
   const ofChannel = keys.of(entry.channel);
   const hasValue = isShown(ofChannel?.newestOf(key));
-  if (entry.ifAbsent && hasValue) return KEY_EXISTS;
+  if (entry.ifAbsent && hasValue && !isValue(store, entry)) return KEY_EXISTS;
   // a group that could not store its position would stop, although its workers may be the ones that remove keys
   if (entry.data === 'null' || (hasValue && entry.channel.startsWith(GROUP_PREFIX))) return null;
   const limit = keys.limitsOf(entry.channel).keys;
@@ -43,13 +43,18 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
  */
 export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, claim: Entry): AppendResult | null {
   if (channel.parts.length === 1 || store.deduplicator.isKnownWinner(channel, claim)) return null;
-  const keys = store.keys.of(channel.name);
-  const newest = keys?.newestOf(claim.key!);
-  const value = newest && entryOfValue(store, keys!, newest);
-  if (value?.deletedAs === claim.id && value.isOfUser(claim.user)) return null;
+  if (isValue(store, claim)) return null;
   if (claim.seq > 0) return MAY_BE_BEATEN;
   // an app may repeat an id long after it got the key and removed it again
-  return isShown(newest) ? KEY_EXISTS : null;
+  return isShown(store.keys.of(channel.name)?.newestOf(claim.key!)) ? KEY_EXISTS : null;
+}
+
+/** Whether an earlier attempt of this claim is the newest entry of its key. */
+function isValue(store: ChannelStore, claim: Entry): boolean {
+  const keys = store.keys.of(claim.channel);
+  const newest = keys?.newestOf(claim.key!);
+  const value = newest && entryOfValue(store, keys!, newest);
+  return value?.deletedAs === claim.id && value.isOfUser(claim.user);
 }
 
 /** Null if the message may be stored. `id`: of the message to edit. */
