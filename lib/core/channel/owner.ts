@@ -195,7 +195,9 @@ export class Owner {
     if (goesById && this.#mayBeFreed(channel, known, firstTriedAt)) {
       // a plain message can be stored again, because history hides it unless such a clearing turns up
       const isPlain = (kind ?? key ?? replaces) === undefined;
-      return isPlain && known !== 'removed' && !channel.hasEnded ? 'store' : MAY_BE_FREED;
+      // a former holder has missed all that was committed since, so its readers may have the clearing already
+      const isFormerHolder = this.#copies.hasLostHolders(channel.slot.number, []);
+      return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_FREED;
     }
     if (!ifAbsent) return 'duplicate';
     if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry) ?? 'duplicate';
