@@ -4,6 +4,7 @@
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
+import type { LogId } from '../wire/ids.js';
 import { isLostName, parsePosition } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
 import { KeyValues } from './core/key-values.js';
@@ -117,6 +118,6 @@ export class ChannelState {
  * Their values will not arrive as messages. `read` is the reader's position.
  */
 export function isBehind(statePosition: string, read = '1~'): boolean {
-  const state = parsePosition(statePosition);
-  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && (state.get(log) ?? 0) < s);
+  const isLacking = (log: LogId, s: number): boolean => (parsePosition(statePosition).get(log) ?? 0) < s;
+  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && isLacking(log, s));
 }

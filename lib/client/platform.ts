@@ -29,7 +29,8 @@ export const WEB: Platform = {
   transports: ['websocket', 'sse', 'poll'],
   async loadSocket(apiKey) {
     if (typeof WebSocket === 'undefined') throw new HalodError('bad-request', 'this platform has no WebSocket');
-    if (apiKey !== undefined) throw new HalodError('bad-request', 'an API key needs the package ws');
+    if (apiKey !== undefined)
+      throw new HalodError('bad-request', 'only the package ws can send an API key over WebSocket');
     return (url, protocol) => new WebSocket(url, protocol) as PlatformSocket;
   },
   watch(check) {

@@ -143,14 +143,14 @@ test('a deletion from the backlog leaves a newer value with the same id alone', 
   t.deepEqual([...room.state.keys()], ['next', 'later']);
 });
 
-test('a value with a known id only changes the state, but after a gap it is a message, because the nodes may have forgotten the id', (t) => {
+test('a value with a known id only changes the state, also after a gap', (t) => {
   const reader = new ChannelReader('room', 'now');
   const again = (n: number) => ({ ...message('room', 'used', `${L2}.${n}`), key: 'a' });
   reader.accept(message('room', 'used', `${L1}.1`));
   const [before, after] = [again(1), again(2)];
   t.deepEqual([reader.check(before), before.repeats], ['new', 'used']);
   reader.onGap(`1~${L1}.5`, 'size');
-  t.deepEqual([reader.check(after), after.repeats], ['new', undefined]);
+  t.deepEqual([reader.check(after), after.repeats], ['new', 'used']);
 });
 
 test('a state from a node that lacks what the reader has is loaded again', async (t) => {
