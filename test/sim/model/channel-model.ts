@@ -223,12 +223,13 @@ export class ChannelModel {
 
   #mayBeRepeat(write: Write): boolean {
     const { calledAt, returnedAt } = write;
-    // one side of a split cannot allow for the clearings of nodes that it has forgotten
-    const mayMissClearings =
+    // one side of a split cannot allow for the clearings of nodes that it has forgotten, or of one that was alone
+    const mayBeMissed = (clearing: Write): boolean =>
       this.#timeline.isDivided(calledAt, returnedAt) &&
-      this.#timeline.hasOutageOf(MEMBER_KEPT_MS, calledAt, returnedAt);
+      (this.#timeline.hasOutageOf(MEMBER_KEPT_MS, calledAt, returnedAt) ||
+        this.#timeline.isShort(clearing.returnedAt, clearing.returnedAt));
     const clearings = this.writes.filter(
-      (w) => w.kind === 'clear' && w.outcome === 'stored' && this.isBefore(w, write) && !mayMissClearings,
+      (w) => w.kind === 'clear' && w.outcome === 'stored' && this.isBefore(w, write) && !mayBeMissed(w),
     );
     return this.writes.some(
       (other) =>

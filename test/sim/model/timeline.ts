@@ -46,6 +46,12 @@ export class Timeline {
     return current.every(isKnown) && nodes - current.length >= acks && !this.isDivided(from, to);
   }
 
+  /** Fewer than `acks` of the first nodes were there, so a write that succeeded may have fewer copies. */
+  isShort(from: number, to: number): boolean {
+    const away = this.#outages.filter((outage) => outage.kind !== 'unsettled' && overlaps(outage, from, to));
+    return this.#settings.nodes - new Set(away.flatMap(({ nodes }) => nodes)).size < this.#settings.acks;
+  }
+
   hasOutageOf(lengthMs: number, from: number, to: number): boolean {
     return this.#outages.some((outage) => overlaps(outage, from, to) && outage.to - outage.from >= lengthMs);
   }
