@@ -46,6 +46,8 @@ export class Deduplicator {
   #mayHaveDuplicates = new Set<Channel>();
   /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
+  /** When each channel's last clearing was asked for, and the `clearedStamp` before it, which is the seed of the ids that it has freed. */
+  readonly #lastClearings = new WeakMap<Channel, { readonly askedAt: number; readonly before: number }>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
@@ -183,6 +185,8 @@ export class Deduplicator {
    */
   freeIds(channel: Channel, before: number): number[] {
     const stamp = channel.clearedStamp;
+    const askedAt = channel.deletionNaming(null)?.askedAt ?? Number.NEGATIVE_INFINITY;
+    this.#lastClearings.set(channel, { askedAt, before });
     const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
@@ -269,11 +273,12 @@ export class Deduplicator {
     const hasKnownNumber = producer !== undefined && entry.seq <= producer.seq;
     const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
     // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
-    const precedesDeletion = channel.hasDeletions && wasTriedBeforeDeletion(channel, request);
+    const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
+    const precedesDeletion = wasCleared || (channel.hasDeletions && wasTriedBeforeDeletion(channel, request));
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, precedesDeletion ? 0 : channel.clearedStamp);
-    const wasRemoved = hasKnownId || (hasKnownNumber && entry.seq <= producer.removedSeq);
+    const wasRemoved = hasKnownId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
     if (!precedesDeletion && this.#isDeleted(channel, entry, address)) return 'deleted';
 
@@ -281,6 +286,13 @@ export class Deduplicator {
     const hasNewNumber = entry.seq > 0 && !hasKnownNumber;
     if (hasNewNumber) return null;
     return address ?? 'removed';
+  }
+
+  /** Whether the publish began before the last clearing, which has freed its id after retention had removed its entry. */
+  #wasRemovedAndCleared(channel: Channel, { entry, firstTriedAt }: EntryRequest): boolean {
+    const clearing = this.#lastClearings.get(channel);
+    if (clearing === undefined || entry.explicitId === '' || firstTriedAt + 1 >= clearing.askedAt) return false;
+    return this.#ids.has(hashOf(channel, entry, clearing.before));
   }
 
   /** `address`: of the message's entry; undefined if retention has removed it. */
