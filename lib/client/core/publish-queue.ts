@@ -84,7 +84,7 @@ export class PublishQueue {
   tries = 0;
   /** The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session begins. */
   isBroken = false;
-  /** The error without `retry` that has broken the session, if that was the cause. */
+  /** The error without `retry` that has broken the session, unless a publish was added since. */
   refusal: ErrorBody | undefined;
   #lastSeq = 0;
   /** The queued publishes begin at index `#queuedFrom`. Removing each one from the array would be slow. */
@@ -105,6 +105,8 @@ export class PublishQueue {
   }
 
   add(publish: PendingPublish): void {
+    // the refusal says nothing about a later message, because an ended channel may have been cleared since
+    this.refusal = undefined;
     this.#queued.push(publish);
   }
 
