@@ -109,7 +109,12 @@ export class ChannelModel {
 
   /** The value may be known only to nodes that come back after the others have forgotten that its key was removed. */
   #mayBeForgotten(removal: Write, set: Write): boolean {
-    if (set.kind !== 'set' || removal.kind === 'set') return false;
+    if (set.kind !== 'set') return false;
+    // a newer value is forgotten with its own removal
+    const isRemovalOfKey = ({ kind, key }: Write): boolean =>
+      kind === 'clear' || (kind === 'remove' && key === set.key);
+    if (removal.kind === 'set')
+      return this.mayFollow(removal, NEVER).some((later) => isRemovalOfKey(later) && this.#mayBeForgotten(later, set));
     const { calledAt, returnedAt } = removal;
     // the first attempt of a set may be on a node that has failed with it
     const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
