@@ -1,0 +1,26 @@
+/** The young generation of `halod start` grows to its size at once, and no further. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import test from 'ava';
+
+const PROGRAM = `
+  import { setImmediate } from 'node:timers/promises';
+  import { getHeapSpaceStatistics } from 'node:v8';
+  import { tuneGarbageCollector } from '${new URL('../../lib/cli/garbage-collector.js', import.meta.url)}';
+  tuneGarbageCollector();
+  const kept = [];
+  let largest = 0;
+  for (let turn = 0; turn < 1_000; turn++) {
+    for (let i = 0; i < 20_000; i++) kept[(turn % 20) * 20_000 + i] = { i };
+    const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
+    largest = Math.max(largest, space.space_used_size + space.space_available_size);
+    await setImmediate();
+  }
+  console.log(Math.round(largest / 2 ** 20));
+`;
+
+test('many objects that survive make the young generation grow to at most 32 MiB', async (t) => {
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', PROGRAM]);
+  // V8 chooses a lower maximum on a machine with little memory, and in Node 20
+  t.true(Number(stdout) > 2 && Number(stdout) <= 32, stdout);
+});
