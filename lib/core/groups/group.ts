@@ -25,7 +25,7 @@ import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 /** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
 const IDLE_SAVE_MS = 60_000;
 
-/** Counting takes as long as handing messages out, so only the answer to `group-status` has figures. */
+/** Counting visits all open messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
 
 export interface GroupParts extends StorageParts {

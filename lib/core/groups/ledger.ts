@@ -25,6 +25,7 @@ export interface Task {
   /** It is not handed out before this time. */
   dueAt: number;
   lease: WorkerLease | null;
+  /** It is about to leave the list of all tasks. */
   hasEnded: boolean;
   /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
   readonly isGone: boolean;

@@ -169,6 +169,7 @@ export class PatternRequests {
     }
   }
 
+  /** Calls `run` at this time. */
   later(run: () => void, at = this.#parts.slices.now + RETRY_MS): void {
     this.#timers.splice(1 + this.#timers.findLastIndex((timer) => timer.at <= at), 0, { at, run });
     this.#parts.core.requestFlush();

@@ -170,7 +170,7 @@ export class PatternStream {
 
   #merge(window: ItemWindow, upTo: number): void {
     const isNext = (stamp: number): boolean => stamp > window.upTo && stamp <= upTo;
-    // `flatMap` is ten times as slow as `concat`
+    // unlike `flatMap`, `concat` copies whole arrays at once
     const items = ([] as PatternItem[]).concat(
       ...this.#progress.map(({ pending }) => pending.filter(({ stamp }) => isNext(stamp))),
     );
