@@ -126,8 +126,10 @@ export class GroupLedger {
     for (const item of items) {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
       const record = comparePlaces(item, this.#upTo) > 0 ? { tries: 0, lease: null } : this.#takeRecordOf(item);
-      if (record === undefined || !isWork(item)) continue;
-      this.#addTask(item, record, false);
+      if (record === undefined) continue;
+      if (isWork(item)) this.#addTask(item, record, false);
+      // a deleted value is still an item, because it removes its key
+      else if (record.lease !== null) this.#addTask(gapItem(item.stamp, item.rank, item.channel, 'size'), record, true);
     }
     this.#readUpTo = end;
     if (this.isLoaded && this.#toFind.length > 0) this.#keepGoneInLeases();
