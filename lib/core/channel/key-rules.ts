@@ -38,13 +38,19 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
 }
 
 /**
- * For the retry of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
- * owners, another claim may have beaten it, so unless it is known to have won, it is not confirmed while its key has another value.
+ * For the repeat of a publish with `ifAbsent` that retention has removed; null if it is confirmed. In a channel that has had several
+ * owners, another claim may have beaten it, so while its key has another value it is confirmed only if it is known to have won.
+ * `isRetry`: the same call has tried it before.
  */
-export function refusalOfRemovedClaim(store: ChannelStore, channel: Channel, claim: Entry): AppendResult | null {
+export function refusalOfRemovedClaim(
+  store: ChannelStore,
+  channel: Channel,
+  claim: Entry,
+  isRetry: boolean,
+): AppendResult | null {
   if (channel.parts.length === 1 || store.deduplicator.isKnownWinner(channel, claim)) return null;
   if (isValue(store, claim)) return null;
-  if (claim.seq > 0) return MAY_BE_BEATEN;
+  if (isRetry) return MAY_BE_BEATEN;
   // an app may repeat an id long after it got the key and removed it again
   return isShown(store.keys.of(channel.name)?.newestOf(claim.key!)) ? KEY_EXISTS : null;
 }

@@ -200,7 +200,8 @@ export class Owner {
       return isPlain && known !== 'removed' && !channel.hasEnded && !isFormerHolder ? 'store' : MAY_BE_FREED;
     }
     if (!ifAbsent) return 'duplicate';
-    if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry) ?? 'duplicate';
+    const isRetry = seq > 0 || firstTriedAt < this.#slotsChangedAt;
+    if (known === 'removed') return refusalOfRemovedClaim(this.#store, channel, entry, isRetry) ?? 'duplicate';
     return isBeatenClaim(this.#store.entries, this.#store.keys, channel, known) ? KEY_EXISTS : 'duplicate';
   }
 
