@@ -22,8 +22,6 @@ const STREAMS_PER_PATTERN = 4;
 const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
-/** The least time between the rounds of a shared stream, unless it is catching up. Otherwise each of many readers would cause one. */
-const ROUND_MS = 15;
 const CHECK_MS = 100;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
@@ -74,8 +72,6 @@ interface Served {
   usedAt: number;
   /** It has had a read that is not `isAlone`. */
   isShared: boolean;
-  /** The next round does not begin before this time. Infinity while a timer is set for it. */
-  roundAt: number;
 }
 
 /** All that reads one selection. */
@@ -220,7 +216,7 @@ export class PatternReads {
       clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
       onRoundEnded: (error) => this.#onRoundEnded(served, error),
     });
-    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now, isShared: false, roundAt: 0 };
+    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now, isShared: false };
     readers.served.add(served);
     this.#served.set(stream.id, served);
     return served;
@@ -261,19 +257,11 @@ export class PatternReads {
       read.answer({ ok: true, value: page });
       yield COST.send + page.items.length * COST.glance;
     }
-    if (reads.size > 0 && !stream.isPulling) this.#pullIfNeeded(served);
-  }
-
-  #pullIfNeeded(served: Served): void {
-    const { stream, reads } = served;
+    if (reads.size === 0) return;
     const { window } = stream;
-    const { now } = this.#parts.slices;
-    if (served.roundAt === Number.POSITIVE_INFINITY) return;
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
-    if (now < served.roundAt && served.isShared && !stream.isCatchingUp) return this.#serveLater(served);
-    served.roundAt = now + ROUND_MS;
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     window?.trim(
@@ -281,14 +269,6 @@ export class PatternReads {
       places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),
     );
     stream.pull(wantsItems);
-  }
-
-  #serveLater(served: Served): void {
-    this.#requests.later(() => {
-      served.roundAt = 0;
-      this.#schedule(served.readers);
-    }, served.roundAt);
-    served.roundAt = Number.POSITIVE_INFINITY;
   }
 
   /** Null if the read has to wait. */

@@ -169,9 +169,9 @@ export class PatternRequests {
     }
   }
 
-  /** Calls `run` at this time. */
-  later(run: () => void, at = this.#parts.slices.now + RETRY_MS): void {
-    this.#timers.splice(1 + this.#timers.findLastIndex((timer) => timer.at <= at), 0, { at, run });
+  /** Calls `run` after `RETRY_MS`. */
+  later(run: () => void): void {
+    this.#timers.push({ at: this.#parts.slices.now + RETRY_MS, run });
     this.#parts.core.requestFlush();
   }
 

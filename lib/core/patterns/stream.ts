@@ -107,11 +107,6 @@ export class PatternStream {
     return this.#progress.every(({ hasMore, pending }) => !hasMore && pending.length === 0);
   }
 
-  /** A round is under way, or none will follow. */
-  get isPulling(): boolean {
-    return this.#roundsBegun > this.#roundsDone || this.#isClosed;
-  }
-
   get hasNews(): boolean {
     return this.#isWoken || !this.isComplete;
   }
@@ -124,8 +119,9 @@ export class PatternStream {
     this.#isWoken = true;
   }
 
-  /** Begins a round, which `isPulling` must allow. Without `wantsItems` it only learns of deletions. */
+  /** Begins a round, unless one is under way. Without `wantsItems` it only learns of deletions. */
   pull(wantsItems: boolean): void {
+    if (this.#roundsBegun > this.#roundsDone || this.#isClosed) return;
     const { id: stream, iteration, choice, after, onRoundEnded } = this.#settings;
     const opening = this.#roundsBegun++ === 0 ? { choice, after } : null;
     const share = Math.min(
