@@ -1,4 +1,4 @@
-/** The young generation of `halod start` grows to its size at once, and no further. */
+/** `halod start` grows the young generation to 32 MiB in one step and caps it there. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -19,7 +19,7 @@ const PROGRAM = `
   console.log(Math.round(largest / 2 ** 20));
 `;
 
-test('many objects that survive make the young generation grow to at most 32 MiB', async (t) => {
+test('the young generation is capped at 32 MiB even when many objects survive', async (t) => {
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', PROGRAM]);
   // V8 chooses a lower maximum on a machine with little memory, and in Node 20
   t.true(Number(stdout) > 2 && Number(stdout) <= 32, stdout);

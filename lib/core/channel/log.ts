@@ -224,7 +224,7 @@ export class ReplicaProgress {
   readonly peer: Replica;
   /** It waits in the peer's queue. Only `Peer` sets it. */
   isQueued = false;
-  /** That of the log's next peer. Only `SlotLog` sets it. */
+  /** The progress of the log's next peer. Only `SlotLog` sets it. */
   following: ReplicaProgress | null;
   #generation: Generation;
   #resetCount: number;

@@ -39,7 +39,7 @@ export interface ReadPage extends PageAnswer {
   readonly messages: readonly HistoryMessage[];
 }
 
-/** Those of the latest pages, which the garbage collector copies quickly, unlike those of whole windows. */
+/** Only the latest pages are cached, because the messages of whole windows would slow the garbage collector down. */
 const SHARED_BYTES_MAX = 2 * 1024 * 1024;
 /** Readers that get an item at about the same time share its message, and so its JSON. */
 let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
