@@ -106,3 +106,15 @@ for (const [limit, options, warning] of [
     t.regex(cluster.nodes[0]!.warnings[0]!, warning);
   });
 }
+
+test('a user whose connection ends while a node stalls gets her keys back, because that node may have held her up', (t) => {
+  const { cluster, owner, home, neighbour, session } = holding(3);
+  cluster.isolate(neighbour);
+  cluster.run(10_000);
+  session.onClosed(cluster.now);
+  cluster.run(8_000);
+  t.deepEqual(cluster.state(owner), {});
+  join(cluster, home);
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(owner), { a: 'ann', b: 'ann' });
+});

@@ -25,6 +25,7 @@ function createRoom() {
       slices,
       newVersion: () => `v${nextVersion()}`,
       streamsComeUntil: () => 0,
+      isTroubled: () => false,
       backlog: new PresenceBacklog(slices, () => {}),
       send: toWatcher,
     },

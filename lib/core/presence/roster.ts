@@ -48,6 +48,8 @@ export interface RosterParts extends Pick<PresenceParts, 'slices' | 'backlog' | 
   newVersion(): string;
   /** Until this time, nodes with readers of moved channels may still be on their way to this owner. */
   streamsComeUntil(): number;
+  /** A user whose connection ends now may be looking for another node, and be held up by a fault. */
+  isTroubled(): boolean;
 }
 
 export class Roster {
@@ -171,7 +173,7 @@ export class Roster {
     } else {
       this.#sources.set(from, { version: m.version, anonymous: m.anonymous, hasMore: false, replacesBefore: 0 });
       this.#asked.delete(from);
-      if (replacesBefore > 0) this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#change(user)));
+      if (replacesBefore > 0) this.#parts.slices.start(this.#sweep(from, replacesBefore, (user) => this.#onLeft(user)));
     }
     if (this.#version === '') this.sendDue(now);
     return true;
@@ -256,8 +258,14 @@ export class Roster {
     const rosterUser = this.#users.get(user);
     if (!rosterUser?.reports.some(({ node }) => node === from)) return;
     rosterUser.reports = withoutNode(rosterUser.reports, from);
+    this.#onLeft(user);
+  }
+
+  /** A node has said that the user is no longer there. */
+  #onLeft(user: string): void {
+    const isElsewhere = this.#users.get(user)!.reports.length > 0;
     this.#change(user);
-    if (this.#neededUntil === 0 || rosterUser.reports.length > 0) return;
+    if (this.#neededUntil === 0 || isElsewhere || this.#parts.isTroubled()) return;
     this.#left = (this.#left ?? new Set<string>()).add(user);
     if (this.#left.size > CHANGES_MAX) this.#left.delete(this.#left.values().next().value!);
   }

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../wire/ids.js';
 import type { TrackedChannel, WatchedChannel } from '../../wire/presence.js';
 import { FEED_TIMES } from '../feed/times.js';
+import type { Member } from '../membership/types.js';
 import { renewInSteps } from '../renewals.js';
 import { COST } from '../slices.js';
 import { Tenures } from '../tenures.js';
@@ -31,6 +32,7 @@ export class Rosters {
     this.#rosterParts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       streamsComeUntil: () => this.#streamsComeUntil,
+      isTroubled: () => this.#isTroubled(),
       ...parts,
     };
     this.#versionPrefix = parts.ports.random.name(6);
@@ -136,6 +138,15 @@ export class Rosters {
       },
       send: (node, items) => this.#parts.send(node, { type: 'track', items }),
     });
+  }
+
+  /** A node is silent, or one has just failed or come back. One that refuses connections holds no client up. */
+  #isTroubled(): boolean {
+    const { channels, membership, network, slices } = this.#parts;
+    const since = slices.now - PRESENCE_TIMES.troubledMs;
+    const mayHoldUp = ({ id, state, stateSince }: Member): boolean =>
+      stateSince > since || ((state === 'suspect' || state === 'failed') && !network.isRefusing(id));
+    return channels.lease.lapsedAt > since || membership.members().some(mayHoldUp);
   }
 
   #find(channel: string): Roster | undefined {

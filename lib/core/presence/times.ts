@@ -10,6 +10,8 @@ export const PRESENCE_TIMES = {
   lostMs: 3_000,
   /** After slots have moved, the new owner waits this long for reports before it treats missing users as gone. */
   settleMs: 3_000,
+  /** For this long after a node has changed its state, a user whose connection ends is only missing, and has not left. */
+  troubledMs: 5_000,
   /** The first list waits at most this long for the nodes that were asked who reads the channel. */
   gatherMs: 300,
   /** How often nodes repeat their requests. */

@@ -79,5 +79,5 @@ export interface EventBatch {
 /** `refused`: the app objects to something in the batch. `failed`: it did not answer, or may accept the same batch later. */
 export type BatchOutcome = 'accepted' | 'refused' | 'failed';
 
-/** Whether a user reads a channel. `left`: the user's node has said so. `missing`: no node reports the user, but none has said why. */
+/** Whether a user reads a channel. `left`: the user's node has said so, in a calm time. `missing`: a fault may keep the user away. */
 export type UserPresence = 'present' | 'left' | 'missing' | 'unknown';
