@@ -153,6 +153,7 @@ export class Core {
   /** Must be called at `nextWakeAt` or earlier. A late call shows the core that the event loop was blocked. */
   tick(now: number): void {
     this.slices.setTime(now);
+    if (this.#hasSearchedInVain(now)) this.#parts.publishRouter.refuseWaiting(STARTING);
     for (const part of this.#parts.timed) part.tick(now);
     this.#afterInput(now);
   }
@@ -298,11 +299,15 @@ export class Core {
   publish(request: AppendRequest, now: number): void {
     this.slices.setTime(now);
     if (this.#isStopped) return request.done(refusal('draining'));
-    // a node that has not found its cluster knows no owner, and after a moment its publishers had better try another node
-    const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
-    if (isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS) return request.done(STARTING);
+    if (this.#hasSearchedInVain(now)) return request.done(STARTING);
     this.#parts.publishRouter.publish(request, now);
     this.#requestFlush();
+  }
+
+  /** A node that has not found its cluster knows no owner, and after a moment its publishers had better try another node. */
+  #hasSearchedInVain(now: number): boolean {
+    const isSearching = this.state === 'joining' && this.placement.table.members.length === 0;
+    return isSearching && now - this.#startedAt > CLUSTER_SEARCH_MS;
   }
 
   /** Like `publish` with a key, but answers `moved` if this node is not the owner. So a former owner cannot overwrite a value. */

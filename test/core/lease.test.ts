@@ -127,3 +127,25 @@ test('a claim that its owner has removed before it hears of the winner is not co
   t.is(claim('ann', owner), 'exists');
   t.is(cluster.state()['lock'], 'bob');
 });
+
+test('a node that does not find its cluster keeps no publish for the time when it does', (t) => {
+  const { cluster } = withOwner();
+  const newcomer = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
+  cluster.isolate(newcomer);
+  const early = cluster.publish(newcomer, 'room', 'stale', undefined, undefined, { key: 'key' });
+  cluster.run(5_000);
+  cluster.set('key', 'new');
+  cluster.rejoin();
+  t.is(codeOf(early.result!), 'starting');
+  t.deepEqual(cluster.state(), { key: 'new' });
+});
+
+test('nor does a node that is cut off while it joins', (t) => {
+  const { cluster } = withOwner();
+  const newcomer = cluster.start({ seeds: [0], channels: cluster.channels, slots: 16 });
+  cluster.runUntil(() => newcomer.core.placement.table.members.length === 3, 1_000);
+  cluster.isolate(newcomer);
+  const early = cluster.publish(newcomer, 'room', 'stale', undefined, undefined, { key: 'key' });
+  cluster.run(5_000);
+  t.false(early.result?.ok);
+});

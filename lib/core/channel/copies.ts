@@ -186,10 +186,9 @@ export class Copies {
     return this.livePeers().every(({ isUp }) => isUp);
   }
 
-  /** How many peers have to confirm this node's lease. None if it owns nothing, or too few are running to commit without it. */
+  /** How many peers have to confirm this node's lease. None if too few are running to commit without it. */
   get witnessesNeeded(): number {
     const members = this.#table?.members ?? [];
-    if (!members.some(({ id, live }) => live && id === this.self.id)) return 0;
     const running = members.filter(({ id }) => id !== this.self.id && !this.#isRefusing(id));
     return running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
   }

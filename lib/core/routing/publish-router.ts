@@ -375,6 +375,12 @@ export class PublishRouter {
     this.#retriedDueAt = Number.POSITIVE_INFINITY;
   }
 
+  /** For a node that has never known an owner, and so has sent none of these publishes anywhere. */
+  refuseWaiting(result: AppendResult): void {
+    this.#blocked.clear();
+    for (const publish of this.#waiting.splice(0)) publish.finish(result);
+  }
+
   retryLater(publish: RoutedPublish): void {
     this.#waiting.push(publish);
     this.#block(publish.channel, 1);
