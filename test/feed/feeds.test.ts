@@ -59,6 +59,21 @@ test('a node that does not own the channel requests its stream from the owner, a
   t.deepEqual(reader.got, ['started 1~AAAAAAAA.7 recovered', 'A8 at 1~AAAAAAAA.8']);
 });
 
+test('a new reader asks the owner for an entry that was held up in the link, since it may be deleted by now', (t) => {
+  const harness = new FeedHarness();
+  harness.owner = OWNER;
+  const [old, late] = [new TestReader('c', 'now'), new TestReader('c', 'now', 1_000)];
+  harness.feeds.attach(old);
+  startStream(harness, '1~AAAAAAAA.7', 0);
+  harness.feeds.attach(late);
+  const { streamId } = harness.lastSent('interest');
+  const entries = [{ ...entry(A, 8), time: 500 }];
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries });
+  harness.tick(2_000);
+  t.deepEqual([old.got.length, late.got.length], [2, 1]);
+  t.is(harness.lastSent('read').after, '1~AAAAAAAA.7');
+});
+
 test('of many readers that wait for the stream, none starts after a message that comes before its turn', (t) => {
   const harness = new FeedHarness();
   harness.owner = OWNER;

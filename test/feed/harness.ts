@@ -24,8 +24,8 @@ export const MESSAGE = { channel: 'c', user: '', publisher: '', seq: 0, data: '1
 export class TestReader extends FeedReader {
   readonly got: string[] = [];
 
-  constructor(channel: string, after: 'now' | Position) {
-    super(channel, after, 0);
+  constructor(channel: string, after: 'now' | Position, now = 0) {
+    super(channel, after, now);
   }
 
   onStart(position: string, recovered: boolean, hasEnded: boolean): void {
@@ -67,6 +67,7 @@ export class FeedHarness {
 
   constructor() {
     const parts: FeedParts = {
+      clock: { at: (now) => now },
       self: ME,
       slices: this.slices,
       remoteReads: this.reads,

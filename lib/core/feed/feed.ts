@@ -47,6 +47,8 @@ export class Feed {
   #state = IDLE;
   /** No integer at first, or V8 would rebuild all feeds at a join. */
   #interruptedAt = Number.NEGATIVE_INFINITY;
+  /** When the newest live reader subscribed. */
+  #newestAttachedAt = Number.NEGATIVE_INFINITY;
   /** The last other node that streamed to this feed, and how many entries it has sent in that stream. */
   #lastOwner: NodeId | null = null;
   #streamedCount = 0;
@@ -137,6 +139,22 @@ export class Feed {
     this.#removeLagging(reader);
     // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
     this.liveReaders.add(reader, reader.isClient);
+    this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
+  }
+
+  /** Live readers that have subscribed after this time go back to catching up. Returns whether there were any. */
+  holdBackSince(at: number): boolean {
+    if (this.#newestAttachedAt <= at) return false;
+    this.#newestAttachedAt = at;
+    const cursor = new Map(this.#cursor);
+    for (const reader of this.liveReaders.all().filter(({ attachedAt }) => attachedAt > at)) {
+      this.liveReaders.deliverWaiting(reader);
+      if (reader.state !== 'live') continue;
+      this.liveReaders.delete(reader);
+      reader.catchUpFrom(reader.withOwn(cursor));
+      this.addLagging(reader);
+    }
+    return true;
   }
 
   /** This node serves the channel now. Live readers first catch up with `head`; `onLagging` is called for each, in a large room later. */
