@@ -15,7 +15,7 @@ for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST) {
   test.serial(`the seeds from ${from} to ${from + SEEDS_PER_TEST - 1} break no rule`, async (t) => {
     for (let seed = from; seed < from + SEEDS_PER_TEST; seed++) {
       await letAvaReport();
-      const { violations, history } = runJudge(makeJudgeScenario(seed, 'swarm'));
+      const { violations, history } = runJudge(makeJudgeScenario(seed));
       t.deepEqual(violations.slice(0, 3), [], `npm run sim -- judge --from ${seed} --seeds 1`);
       t.true(
         history.writes.some(({ outcome }) => outcome === 'stored'),
@@ -31,6 +31,7 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     60_001_586, 60_001_640, 61_001_240, 61_001_331, 61_001_440, 61_001_703, 62_000_538, 62_003_288, 63_000_004,
     63_002_829, 64_000_139, 65_002_568, 65_004_716, 71_000_221, 71_000_472, 71_001_274, 72_000_613, 72_001_385,
     73_001_809, 74_000_004, 74_000_010, 74_000_184, 74_000_229, 76_001_535, 78_001_203, 665_110_101, 665_111_400,
+    665_111_555, 665_111_882,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
 });

@@ -1,9 +1,10 @@
 /**
  * A run of the judge as data. Each seed picks its own cluster, limits, kinds of faults and kinds of operations (swarm testing).
- * Operations crowd around the moments at which faults begin and end.
+ * Operations crowd around the moments at which faults begin and end. In the profile `chain`, each fault begins as the last one ends,
+ * while users hold bound keys in one more channel.
  */
 import { CHANNELS_DEFAULTS, type ChannelsOptions, type HistoryLimits } from '../../../lib/core/channel/options.js';
-import { type Operation, OperationMix } from '../model/workload.js';
+import { type Operation, OperationMix, USERS } from '../model/workload.js';
 import { SeededRandom } from '../world-random.js';
 
 /** `reset`: the links break. `silent`: they stay open. `in`, `out`: only this direction fails. */
@@ -53,6 +54,8 @@ export const NOTICE_MS = { local: 4_000, lan: 6_000 } as const;
 const FAULT_KINDS = ['kill', 'kill', 'wipe', 'drain', 'stall', 'cut', 'split', 'outage', 'grow', 'restore'] as const;
 const DURATIONS_MS = [200, 1_200, 3_000, 6_000, 6_000, 10_000, 10_000, 16_000, 22_000, 35_000];
 const JUMPS_MS = [3 * 60_000, 17 * 60_000, 2 * 3_600_000, 8 * 86_400_000];
+/** No other write has such a number. */
+const HOLDERS_FROM = 7_000_000;
 const LARGE_BYTES = 1_500;
 const SMALL_MEMORY_BYTES = 512 * 1024;
 const USUAL = CHANNELS_DEFAULTS.history;
@@ -63,11 +66,15 @@ const HISTORIES: readonly HistoryLimits[] = [
   ...[2, 3].map((times) => ({ ...USUAL, bytes: times * LARGE_BYTES })),
 ];
 
-export function makeJudgeScenario(seed: number, profile: string): JudgeScenario {
+export const profileOf = (seed: number): string => (seed % 4 === 0 ? 'chain' : 'swarm');
+
+export function makeJudgeScenario(seed: number, profile = profileOf(seed)): JudgeScenario {
+  const isChain = profile === 'chain';
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick([3, 3, 3, 4, 4, 5]);
   const timing = random.chance(0.8) ? 'local' : 'lan';
-  const channels = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
+  const busy = Array.from({ length: random.pick([1, 2, 3]) }, (_, i) => `room${i}:${random.below(100)}`);
+  const channels = isChain ? [...busy, `room3:${random.below(100)}`] : busy;
   const isFull = random.chance(0.08);
   const rules = channels.map((pattern) => ({ pattern, history: random.pick(HISTORIES), hasPresence: true }));
   const keyAge = random.pick([2_000, 20_000, 3_600_000]);
@@ -81,14 +88,15 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
     ...(isFull && { historyBytesPerNode: SMALL_MEMORY_BYTES }),
     ...(random.chance(0.5) && { journalGrowth: 1.2, journalBytesMin: 4_000 }),
   };
-  const { faults, endsAt } = makeFaults(random, nodes, NOTICE_MS[timing]);
-  const workload = new OperationMix(new SeededRandom(seed, 6), channels, LARGE_BYTES);
+  const { faults, endsAt } = makeFaults(random, nodes, NOTICE_MS[timing], isChain);
+  const workload = new OperationMix(new SeededRandom(seed, 6), busy, LARGE_BYTES);
   const steps: Step[] = [...faults, ...workload.opening().map((operation) => ({ at: USERS_START_MS, ...operation }))];
   for (const at of timesOfOperations(random, faults, endsAt)) {
     steps.push(...workload.next().map((operation) => ({ at, ...operation })));
     if (random.chance(0.03)) steps.push({ at, kind: 'backup' });
   }
   if (isFull) steps.push(...boards(random, workload, endsAt));
+  if (isChain) steps.push(...holders(channels.at(-1)!));
   steps.sort((a, b) => a.at - b.at);
   const rests = random.chance(isFull ? 0.4 : 0.03);
   const [relay, hasMany] = [random.chance(0.3), random.chance(0.25)];
@@ -108,8 +116,13 @@ export function makeJudgeScenario(seed: number, profile: string): JudgeScenario 
   };
 }
 
-function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { faults: Step[]; endsAt: number } {
-  const overlap = random.chance(0.35);
+function makeFaults(
+  random: SeededRandom,
+  nodes: number,
+  noticeMs: number,
+  isChain: boolean,
+): { faults: Step[]; endsAt: number } {
+  const overlap = isChain || random.chance(0.35);
   // an empty disk beside another fault may lose what was acknowledged
   const possible = FAULT_KINDS.filter((kind) => !overlap || (kind !== 'wipe' && kind !== 'restore'));
   const jumps = random.chance(0.4);
@@ -119,9 +132,11 @@ function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { fa
   let members = nodes;
   let at = USERS_START_MS + 2_000;
   let endsAt = at;
-  for (let left = 1 + random.below(3); left > 0; left--) {
+  for (let left = (isChain ? 4 : 1) + random.below(3); left > 0; left--) {
     const kind = random.pick(kinds);
-    const forMs = Math.round(random.pick(DURATIONS_MS) * random.between(0.8, 1.2));
+    const forMs = Math.round(
+      random.pick(isChain ? DURATIONS_MS.slice(0, -2) : DURATIONS_MS) * random.between(0.8, 1.2),
+    );
     const all = random.shuffled(Array.from({ length: members }, (_, i) => i));
     const how = random.pick(['reset', 'reset', 'silent', 'silent', 'in', 'out'] as const);
     let fault: JudgeFault;
@@ -140,7 +155,8 @@ function makeFaults(random: SeededRandom, nodes: number, noticeMs: number): { fa
       faults.push({ at: jumpAt, kind: 'jump', ms: random.pick(JUMPS_MS) });
     }
     endsAt = Math.max(endsAt, at + lengthMs + noticeMs + 2_000);
-    at = overlap ? at + Math.round(random.between(0, lengthMs + 3_000)) : endsAt;
+    if (isChain) at += lengthMs + Math.round(random.next() * random.pick([10, 300, 3_000]));
+    else at = overlap ? at + Math.round(random.between(0, lengthMs + 3_000)) : endsAt;
   }
   return { faults, endsAt };
 }
@@ -154,6 +170,22 @@ function timesOfOperations(random: SeededRandom, faults: readonly Step[], endsAt
     return random.pick(edges) + random.between(-0.5, 1) * random.pick([10, 300, 3_000]);
   });
   return times.map((at) => Math.round(Math.min(endsAt, Math.max(firstAt, at)))).sort((a, b) => a - b);
+}
+
+function holders(channel: string): Step[] {
+  return USERS.flatMap((user, i): Step[] => [
+    { at: USERS_START_MS, kind: 'join', user, channel, after: 'now' },
+    {
+      at: USERS_START_MS + 1_000,
+      kind: 'set',
+      number: HOLDERS_FROM + i,
+      user,
+      channel,
+      bytes: 12,
+      key: user,
+      isBound: true,
+    },
+  ]);
 }
 
 /** Channels that are filled with keys and emptied again, one after the other: a few large ones, or many small ones. */
