@@ -44,6 +44,22 @@ test('what is not acknowledged within the lease goes to a worker that waits', (t
   t.is(cluster.status().lag, 1);
 });
 
+test('a lease that has run out no longer counts as work in progress, but its acknowledgement counts until a worker asks', (t) => {
+  const cluster = withGroup(['a1'], 5_000);
+  const late = cluster.next();
+  cluster.run(6_000);
+  t.like(cluster.status(), { lag: 1, leased: 0 });
+  cluster.ack(late);
+  t.is(cluster.status().lag, 0);
+});
+
+test('a worker that names no lease leaves that of the group as it is', (t) => {
+  const cluster = withGroup([], 0);
+  t.like(cluster.status(), { leaseMs: 30_000 });
+  for (const leaseMs of [5_000, 0]) cluster.putGroup('order:*', leaseMs);
+  t.like(cluster.status(), { leaseMs: 5_000 });
+});
+
 test('a message that fails comes again before the later ones of its channel, and is finally set aside', (t) => {
   const cluster = withGroup(['a1', 'a2', 'b1']);
   const batches: unknown[][] = [];

@@ -59,7 +59,7 @@ export class GroupCalls {
     this.#questions = questions;
   }
 
-  /** Creates the group, which begins now. If it exists with the same channels, only its lease changes. */
+  /** Creates the group, which begins now. If it exists with the same channels, only its lease changes, unless `leaseMs` is 0. */
   put(group: string, { choice, leaseMs }: GroupSettings, answer: ResultCallback<void>): void {
     checkGroupName(group);
     checkChoice(choice);

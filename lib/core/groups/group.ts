@@ -88,6 +88,10 @@ export class Group {
     return this.#ports.parts.slices.now;
   }
 
+  get #time(): number {
+    return Math.floor(this.#ports.parts.clock.at(this.#now));
+  }
+
   /** False once another node may have run the group, or a write has failed. It must then be read from its storage again. */
   get isCurrent(): boolean {
     return !this.#hasEnded && this.#storage.isOwned && this.#storage.version === this.#version;
@@ -147,7 +151,7 @@ export class Group {
 
   #serveCalls(): void {
     const ledger = this.#ledger;
-    const time = Math.floor(this.#ports.parts.clock.at(this.#now));
+    const time = this.#time;
     const calls = this.#waiting;
     this.#waiting = [];
     for (const call of calls) {
@@ -179,7 +183,7 @@ export class Group {
 
   #answer({ from, request }: Call): void {
     const items = request.type === 'group-next' ? (this.#ledger.itemsOf(request.receipt) ?? []) : [];
-    const status = request.type === 'group-status' ? this.#ledger.status : NO_STATUS;
+    const status = request.type === 'group-status' ? this.#ledger.statusAt(this.#time) : NO_STATUS;
     const answer = { req: request.req, ...this.#settings, ...status, items };
     this.#ports.requests.send(from, { type: 'group-answer', ...answer });
   }

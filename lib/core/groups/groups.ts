@@ -11,6 +11,7 @@ import { GroupStorage } from './storage.js';
 /** Groups check this often for leases and waits that have ended. */
 const CHECK_MS = 100;
 const IDLE_MS = 60_000;
+const USUAL_LEASE_MS = 30_000;
 
 export class Groups {
   readonly #ports: GroupPorts;
@@ -52,8 +53,9 @@ export class Groups {
         new HalodError('exists', `the group ${group} reads other channels; delete it first`),
       );
     const ledger = { upTo: after, open: [], leases: [], setAside: 0 };
+    const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? USUAL_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet
-    storage.write({ ...(existing === null && { ledger }), settings: { choice, leaseMs } }, (result) => {
+    storage.write({ ...(existing === null && { ledger }), settings }, (result) => {
       if (result.ok) this.onRequest(from, { type: 'group-status', req, group });
       else requests.refuse(from, req, result.code === 'keys-full' ? result : undefined);
     });

@@ -95,9 +95,9 @@ export class GroupLedger {
     return this.#tasks.length === 0;
   }
 
-  get status(): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
+  statusAt(time: number): { upTo: PatternPlace; open: number; leased: number; setAside: number } {
     const open = [...this.#handedOut(), ...this.#toFind];
-    const leased = open.filter(({ lease }) => lease !== null).length;
+    const leased = open.filter(({ lease }) => lease !== null && lease.until > time).length;
     return { upTo: this.#upTo, open: open.length, leased, setAside: this.#setAside };
   }
 

@@ -6,20 +6,20 @@ import { LIMITS } from '../../wire/limits.js';
 import { checkNames } from '../../wire/nearest.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 
-const LEASE_S = { usual: 30, min: 1, max: 3_600 } as const;
+const LEASE_S = { min: 1, max: 3_600 } as const;
 const USUAL_LIMIT = 100;
 /** The core's receipt, the number of items, and if there are gaps a bit for each item that is one. */
 const RECEIPT = /^([\w-]+)\.(\d{1,4})(?:\.([\da-f]{1,250}))?$/;
 
 export function settingsFrom(fields: object): GroupSettings {
-  const { match, channels, lease = LEASE_S.usual } = known(fields, ['match', 'channels', 'lease']);
+  const { match, channels, lease } = known(fields, ['match', 'channels', 'lease']);
   const names = match === undefined ? channels : channels === undefined && [match];
   if (!Array.isArray(names) || names.some((name) => typeof name !== 'string'))
     refuse('a group reads either match, a pattern such as "order:*", or channels, a list of names');
-  if (typeof lease !== 'number' || !(lease >= LEASE_S.min && lease <= LEASE_S.max))
+  if (lease !== undefined && !(typeof lease === 'number' && lease >= LEASE_S.min && lease <= LEASE_S.max))
     refuse(`lease must be a number of seconds from ${LEASE_S.min} to ${LEASE_S.max}`);
   const choice = { names: [...new Set<string>(names)], isLiteral: match === undefined };
-  return { choice, leaseMs: Math.round(1_000 * lease) };
+  return { choice, leaseMs: Math.round(1_000 * (lease ?? 0)) };
 }
 
 /** The core lowers both to their maximums. */
