@@ -149,3 +149,20 @@ test('nor does a node that is cut off while it joins', (t) => {
   cluster.run(5_000);
   t.false(early.result?.ok);
 });
+
+test('a node that stalls before it has found its cluster refuses what has waited, and warns of nothing', (t) => {
+  const { cluster, owner } = withOwner();
+  const newcomer = cluster.start({
+    seeds: [0],
+    channels: cluster.channels,
+    slots: 16,
+    records: cluster.backupOf(owner),
+  });
+  cluster.runUntil(() => newcomer.core.membership.members().length === 4, 1_000);
+  newcomer.alive = false;
+  cluster.run(5_000);
+  newcomer.alive = true;
+  newcomer.core.tick(cluster.now);
+  t.not(codeOf(cluster.set('key', 'stale', {}, newcomer)), 'ok');
+  t.deepEqual(newcomer.warnings, []);
+});

@@ -77,7 +77,7 @@ export class Channels {
       onLost: () => {
         this.#owner.expireQueued();
         ports.onLeaseLost?.();
-        ports.warn?.(OUT_OF_TOUCH);
+        if (this.copies.isMember) ports.warn?.(OUT_OF_TOUCH);
       },
       onRegained: (now) => this.#takeover.askAgain(now),
     });
@@ -109,6 +109,7 @@ export class Channels {
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
   restore(records: Iterable<Uint8Array>, now: number): Restored {
+    this.lease.begin(now);
     let damaged = 0;
     for (const record of records) {
       try {

@@ -177,6 +177,11 @@ export class Copies {
     return this.#table?.members.some(({ id }) => id !== this.self.id) ?? false;
   }
 
+  /** False while this node joins, and after it has left. */
+  get isMember(): boolean {
+    return this.#table?.members.some(({ id }) => id === this.self.id) ?? false;
+  }
+
   /** The members that are not live. */
   get away(): NodeId[] {
     return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);

@@ -29,7 +29,7 @@ export class Lease {
   readonly #leaseMs: number;
   readonly #ports: LeasePorts;
   #state: 'held' | 'lapsed' | 'lost' = 'held';
-  /** When this node sent the last question that enough peers have answered. Infinity until the first `tick`. */
+  /** When this node sent the last question that enough peers have answered. Infinity until `begin`. */
   #confirmedAt = Number.POSITIVE_INFINITY;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #refusesUntil = 0;
@@ -69,7 +69,7 @@ export class Lease {
   }
 
   #isSilentFor(ms: number, now: number): boolean {
-    return now - this.#confirmedAt >= ms && this.#copies.hasOtherMembers;
+    return now - this.#confirmedAt >= ms && (this.#copies.hasOtherMembers || !this.#copies.isMember);
   }
 
   update(now: number): void {
@@ -86,8 +86,13 @@ export class Lease {
     this.#ports.onLost();
   }
 
-  tick(now: number): void {
+  /** Requests may wait in sockets from now on. */
+  begin(now: number): void {
     if (this.#confirmedAt > now) this.#confirmedAt = now;
+  }
+
+  tick(now: number): void {
+    this.begin(now);
     this.update(now);
     if (now < this.#renewAt) return;
     const intervalMs = this.#leaseMs / RENEWALS;

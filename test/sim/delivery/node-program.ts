@@ -130,24 +130,23 @@ export class DeliveryNodeProgram implements Program {
 
   start(now: number): void {
     const records = this.#options.journal ? journalFilesOn(this.#ports).flat() : [];
-    if (records.length === 0) return this.#serve([], now);
+    if (records.length === 0) return this.#serve(now);
+    this.core.restore(records, now);
     this.#deferredInputs = [];
     this.#serveAt = now + JOURNAL_READ_MS;
   }
 
-  /** Starts the core with the records of the journal, and handles the inputs that arrived meanwhile. */
-  #serve(records: Uint8Array[], now: number): void {
+  /** Starts the core, and handles the inputs that arrived while it read its journal. */
+  #serve(now: number): void {
     const early = this.#deferredInputs ?? [];
     this.#deferredInputs = undefined;
-    if (records.length > 0) this.core.restore(records, now);
     this.core.start(now);
     for (const handle of early) handle(now);
     this.#endTurn(now);
   }
 
   tick(now: number): void {
-    if (this.#deferredInputs !== undefined)
-      return now < this.#serveAt ? undefined : this.#serve(journalFilesOn(this.#ports).flat(), now);
+    if (this.#deferredInputs !== undefined) return now < this.#serveAt ? undefined : this.#serve(now);
     if (now >= this.core.nextWakeAt()) this.core.tick(now);
     this.#calls.tick(now);
     while (this.#hooked[0] !== undefined && this.#hooked[0].dueAt <= now) {
