@@ -62,7 +62,7 @@ export class Feed {
   #endId: string | null = null;
   #cursor = EMPTY_CURSOR;
   #laggingReaders: Set<FeedReader> | null = null;
-  /** Live readers that have skipped values of a lost log that is back. */
+  /** Live readers that have skipped values or deletions of a lost log that is back. */
   #outdatedReaders: Set<FeedReader> | null = null;
   #mayHaveOutdated = false;
 
@@ -242,7 +242,8 @@ export class Feed {
     this.#endId = endIdAfter(stored, this.#endId);
     const entry = this.#lasting(stored);
     // which of the waiting readers skip the value is not known yet
-    if (entry.key !== undefined && this.liveReaders.isLarge) this.#mayHaveOutdated = true;
+    if (this.liveReaders.isLarge && (entry.key !== undefined || entry.kind === 'deletion'))
+      this.#mayHaveOutdated = true;
     this.liveReaders.send((reader) => {
       if (!reader.isAhead) reader.onEntry(entry);
       else this.#deliverWhileAhead(reader, entry);
@@ -255,7 +256,7 @@ export class Feed {
   }
 
   #deliverWhileAhead(reader: FeedReader, entry: Entry): void {
-    if (reader.skipsLostValue(entry)) {
+    if (reader.skipsLostChange(entry)) {
       this.#mayHaveOutdated = true;
       this.#outdatedReaders ??= new Set();
       this.#outdatedReaders.add(reader);

@@ -144,9 +144,9 @@ export abstract class FeedReader {
     return this.#ahead === null ? position : mergePositions(position, this.#ahead);
   }
 
-  /** Whether the entry has a key, and the reader skips it because it had it before its log was lost. */
-  skipsLostValue({ key, logId, s }: Entry): boolean {
-    return key !== undefined && s <= (this.#ahead?.get(lostName(logId)) ?? 0);
+  /** Whether the entry has a key or is a deletion, and the reader skips it because it had it before its log was lost. */
+  skipsLostChange({ key, kind, logId, s }: Entry): boolean {
+    return (key !== undefined || kind === 'deletion') && s <= (this.#ahead?.get(lostName(logId)) ?? 0);
   }
 
   /** An entry for a live reader that is ahead of its feed in some log. */

@@ -2,7 +2,7 @@
  * Finds out whether a reader's position names entries that are lost. If this node does not know a log, or has less of
  * it than the reader, it first asks every live node and gives them time to send it. A log that was reported as lost stays in the
  * reader's position, under another name. So if it turns up again, the reader does not get its messages twice. In a channel
- * with keys it gets another gap then, because the state that it loaded after the first one lacks the values in that log.
+ * with keys or deletions it gets another gap then, because what it loaded after the first one lacks those in that log.
  */
 import type { GapReason } from '../../wire/client.js';
 import type { LogId, NodeId, Slot } from '../../wire/ids.js';
@@ -60,7 +60,7 @@ export class LostLogs {
   /** `from`: the reader's position. */
   check(name: string, slot: Slot, from: Position, now: number): PositionCheck {
     const channel = this.#store.channel(name);
-    const hasKeys = this.#store.keys.of(name) !== undefined;
+    const mayBeOutdated = this.#store.keys.of(name) !== undefined || channel?.hasDeletions === true;
     const position = new Map<LogId, number>();
     // old logs that the position does not name, because the reader has read them
     for (const { log, deliveredUpTo } of channel?.parts ?? [])
@@ -73,7 +73,7 @@ export class LostLogs {
     for (const [id, s] of from) {
       if (isLostName(id)) {
         const log = this.#store.log(slot, originalName(id));
-        const isBack = !hasKeys && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
+        const isBack = !mayBeOutdated && log !== undefined && (channel?.findPart(log)?.last ?? 0) >= s;
         const named = isBack ? originalName(id) : id;
         position.set(named, Math.max(s, from.get(named) ?? 0));
         continue;
@@ -93,14 +93,15 @@ export class LostLogs {
           continue;
         }
         // `#addReturned` has named the log again, with a gap
-        if (hasKeys && part === undefined && from.has(lostName(id))) continue;
+        if (mayBeOutdated && part === undefined && from.has(lostName(id))) continue;
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
       } else {
         const since = this.#searches.get(id)?.since ?? now;
         if (!this.#isSearchOver(id, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
-          searchOn(isRecent && !this.#copies.hasLostOnlyHolder(slot));
+          // what is here may be older than a deletion that the reader has got from the nodes that are away
+          searchOn((isRecent || this.#copies.mayLackEntries) && !this.#copies.hasLostOnlyHolder(slot));
           continue;
         }
         reason = end < 0 ? 'unknown' : 'lost';
@@ -108,7 +109,7 @@ export class LostLogs {
       position.delete(id);
       position.set(lostName(id), Math.max(s, from.get(lostName(id)) ?? 0));
     }
-    if (hasKeys && this.#addReturned(channel, slot, position)) reason ??= 'lost';
+    if (mayBeOutdated && this.#addReturned(channel, slot, position)) reason ??= 'lost';
     return { position, unavailable: reason, search };
   }
 

@@ -34,6 +34,8 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     665_111_555, 665_111_882,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
+  for (const seed of [82_000_395, 82_000_454, 82_000_513])
+    t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
 });
 
 test.serial('no rule is broken if copies and journals are written in many small steps', async (t) => {
