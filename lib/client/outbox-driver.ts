@@ -42,11 +42,21 @@ export function runOutbox(
     onStorageError: (error) => queueMicrotask(() => report(error as Error)),
   });
   let timer: ReturnType<typeof setTimeout> | undefined;
+  let lastUser: string | undefined;
+  const reportOtherUser = (): void => {
+    const { user } = core.manager;
+    if (user === lastUser) return;
+    lastUser = user;
+    if (!options.user || user === options.user) return;
+    const why = `the option user is "${options.user}", but the client is connected as "${user}"`;
+    report(new HalodError('forbidden', `${why}; the messages of "${options.user}" stay in the outbox`));
+  };
   const step = (): void => {
     clearTimeout(timer);
     if (core.isClosed) return outbox.close();
     runtime.run((now) => outbox.step(now));
     timer = setTimeout(step, outbox.stepAt - performance.now());
+    reportOtherUser();
   };
   // not with a timer, which a browser delays in a hidden tab
   const stepSoon = (): void => queueMicrotask(() => (outbox.stepAt === 0 || core.isClosed) && step());

@@ -72,6 +72,27 @@ test('over HTTP, a message does not go out with a cookie that has changed since 
   );
 });
 
+test('a login other than the option `user` is reported once with both names, and sends nothing of that user', async (t) => {
+  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann' }), authorize: () => true });
+  t.teardown(() => node.close({ drain: false }));
+  const errors: string[] = [];
+  for (const user of ['Ann', 'ann']) {
+    const client = connect(node.url, { user, outbox: new MemoryStorage() });
+    client.on('error', ({ message }) => errors.push(message));
+    const early = client.publish('room', `early of ${user}`).catch(() => {});
+    await client.ready();
+    await client.publish('room', 'connected');
+    await Promise.all([client.close(), early]);
+  }
+  t.deepEqual(errors, [
+    'the option user is "Ann", but the client is connected as "ann"; the messages of "Ann" stay in the outbox',
+  ]);
+  t.deepEqual(
+    (await node.history('room')).messages.map(({ data }) => data),
+    ['connected', 'early of ann', 'connected'],
+  );
+});
+
 declare const client: Client;
 
 testsThatNeed(CHROMIUM, "install Debian's chromium")(
