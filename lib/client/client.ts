@@ -54,7 +54,7 @@ export interface ClientEvents<T = unknown> {
   gap: ClientGap;
   /** A subscription to any channel has become active, for the first time or again. */
   subscribed: Subscribed;
-  /** The client's `pending` has changed. */
+  /** The outbox has read its storage for the first time, even if that is empty, or the client's `pending` has changed. */
   pending: readonly PendingMessage[];
   /** A message has left the outbox with an error. It may be from a page that is gone. */
   unsent: Unsent;
@@ -68,7 +68,10 @@ export interface ClientEvents<T = unknown> {
 const OWN_ID_BYTES = 12;
 
 export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
-  /** With the option `outbox`: this user's messages that are not stored yet, from all tabs, the oldest first. */
+  /**
+   * With the option `outbox`: this user's messages that are not stored yet, from all tabs, the oldest first. It is empty until
+   * the first `pending` event, and has a new message only after `publish` has returned.
+   */
   pending: readonly PendingMessage[] = [];
   readonly #outbox: Promise<AddToOutbox> | undefined;
   readonly #core: ClientCore;

@@ -32,7 +32,8 @@ export function runOutbox(
     // listeners may call the client, so they wait until the step has ended
     onPending: (messages) => {
       client.pending = messages.map(pendingOf);
-      queueMicrotask(() => emit('pending', client.pending));
+      // an empty list waits for a timer, because a message that the application has just saved may not be added yet
+      (messages.length ? queueMicrotask : setTimeout)(() => emit('pending', client.pending));
     },
     onUnsent: (saved, { code, message }, isAwaited) =>
       queueMicrotask(() => {

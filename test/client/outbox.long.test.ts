@@ -93,6 +93,25 @@ test('a login other than the option `user` is reported once with both names, and
   );
 });
 
+for (const [saved, written] of [
+  [0, 0],
+  [3, 0],
+  [0, 3],
+] as const) {
+  test(`an empty \`pending\` event comes once all is stored, with ${saved} saved and ${written} new messages`, async (t) => {
+    const node = await startNode(t);
+    const options = { user: 'ann', outbox: new MemoryStorage() };
+    const gone = connect(node.url, options);
+    await Promise.allSettled([...Array.from({ length: saved }, (_, i) => gone.publish('room', i)), gone.close()]);
+    const client = connect(node.url, options);
+    t.teardown(() => client.close());
+    client.on('pending', (messages) => messages.length === 0 && client.close());
+    for (let i = 0; i < written; i++) await client.publish('room', i);
+    await until(() => client.state.state === 'closed');
+    t.is((await node.history('room')).messages.length, saved + written);
+  });
+}
+
 declare const client: Client;
 
 testsThatNeed(CHROMIUM, "install Debian's chromium")(

@@ -27,7 +27,7 @@ export interface OutboxPorts {
   /** The wall clock. */
   time(): number;
   random(): number;
-  /** The messages of this user have changed. The oldest is first. */
+  /** The messages of this user were first read, or have changed. The oldest is first. */
   onPending(messages: readonly SavedMessage[]): void;
   /** A message has left the outbox with an error. `isAwaited`: its `publish` gets the error too. */
   onUnsent(message: SavedMessage, error: ErrorBody, isAwaited: boolean): void;
@@ -67,7 +67,7 @@ export class Outbox {
   /** By channel. */
   readonly #attempts = new Map<string, Attempt>();
   #lookAt = 0;
-  #shownKeys = '';
+  #shownKeys: string | undefined;
   #knownConnection: Connection | undefined;
   #hasFailed = false;
 
