@@ -153,6 +153,26 @@ test('why names what keeps a user from a channel', async (t) => {
   t.regex(await why('ann', 'news'), /^refused: .* N s ago, and is not connected now: its token allows only/);
 });
 
+test('why tells the reader of a pattern from the reader of a channel with a * in its name', async (t) => {
+  const [a, b] = (await startCluster(t, 2)) as [Node, Node];
+  await read(t, a, 'user=lit', 'case:*');
+  const sal = await read(t, a, 'user=sal');
+  await a.publish('case:1', 1);
+  // the reader is between two pages, as the reader of a busy pattern mostly is
+  sal.send({ type: 'history', ref: 1, channel: '', match: 'case:*', after: 'start' });
+  await sal.waitFor('history');
+  const [same, narrower, channel, info] = await Promise.all([
+    b.why('sal', 'case:*'),
+    b.why('sal', 'case:1*'),
+    b.why('sal', 'case:1'),
+    b.channelInfo('case:1'),
+  ]);
+  for (const answer of [same, narrower]) t.regex(sentence(answer), /^receiving: "sal" reads the pattern "case:\*"; /);
+  t.regex(channel.message, /^"sal" is subscribed to "case:1"/);
+  t.is(info.readers, 0);
+  t.regex(sentence(await b.why('lit', 'case:*')), /^nothing-published: /);
+});
+
 test('a refused token or stream is found under its user, and no token or key is shown', async (t) => {
   const node = await startNode(t, SECURE);
   const tokens = await Promise.all([

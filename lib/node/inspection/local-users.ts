@@ -17,6 +17,8 @@ const CHANNELS_MAX = 10_000;
 /** How a connection stands with one channel. `refusal`: why it may not read it. */
 export interface Standing extends ConnectionInfo {
   readonly isSubscribed: boolean;
+  /** A pattern of the connection that includes the channel. */
+  readonly pattern?: string | undefined;
   readonly isCatchingUp: boolean;
   readonly refusal: string | null;
 }
@@ -62,15 +64,17 @@ export class LocalUsers {
       const reader = readers.find((each) => each.channel === channel);
       const { patterns = [] } = session.sink;
       const names = [...readers.map((each) => each.channel), ...patterns];
+      const including = patterns.filter((match) =>
+        new Selection({ names: [match], isLiteral: false }).includes(channel),
+      );
       connections.push({
         node,
         transport: session.sink instanceof ClientConnection ? session.sink.transport : 'poll',
         ageMs: Math.round(slices.now - Math.min(slices.now, ...readers.map(({ attachedAt }) => attachedAt))),
         channels: names.slice(0, Math.max(0, channelsLeft)),
         backlog: backlogOf(session),
-        isSubscribed:
-          reader !== undefined ||
-          patterns.some((match) => new Selection({ names: [match], isLiteral: false }).includes(channel)),
+        isSubscribed: reader !== undefined || including.length > 0,
+        pattern: including.includes(channel) ? channel : including[0],
         isCatchingUp: reader?.state === 'catching',
         refusal: this.#refusalOf(session, channel),
       });

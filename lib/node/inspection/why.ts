@@ -33,7 +33,7 @@ export function explain(facts: Facts): Pick<Explanation, 'reason' | 'message'> {
       ? whyAbsent(facts)
       : subscribed.length === 0
         ? whyNotSubscribed(facts)
-        : (whyBehind(facts, subscribed) ?? whatWasPublished(facts));
+        : (whyBehind(facts, subscribed) ?? whichPattern(facts) ?? whatWasPublished(facts));
   const doubt = missing.length === 0 ? '' : ` (without an answer from ${missing.map(({ node }) => node).join(', ')})`;
   return { reason, message: `${quoted(user)} ${predicate}${doubt}.` };
 }
@@ -87,6 +87,14 @@ function whyBehind(facts: Facts, subscribed: readonly Standing[]): Verdict | nul
   const gap = recent.find((event) => event.type === 'gap' && event.channel === channel.channel);
   if (gap !== undefined) return behind(`missed messages ${ago(facts, gap.time)} (a gap with the reason ${gap.code})`);
   return subscribed.some(({ isCatchingUp }) => isCatchingUp) ? behind('is still reading older messages') : null;
+}
+
+/** The facts are about the one channel with a `*` in its name, so they say nothing about the channels of a pattern. */
+function whichPattern({ channel: { channel }, connections }: Facts): Verdict | null {
+  const patterns = connections.flatMap(({ pattern }) => pattern ?? []);
+  if (!channel.includes('*') || patterns.length === 0) return null;
+  const pattern = quoted(patterns.includes(channel) ? channel : patterns[0]!);
+  return ['receiving', `reads the pattern ${pattern}; to learn what was published, ask about one of its channels`];
 }
 
 function whatWasPublished(facts: Facts): Verdict {

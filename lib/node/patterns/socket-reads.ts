@@ -11,6 +11,9 @@ import { bytesBefore, readPageOrState, Waits } from './pages.js';
 
 type Request = ClientMessageOf<'history'>;
 
+/** A reader pauses between pages, so it still counts as reading its pattern for this long after an answer. */
+const READING_MS = 2_000;
+
 export class SocketReads {
   readonly #session: Session;
   readonly #connection: ClientConnection;
@@ -18,15 +21,18 @@ export class SocketReads {
   /** By pattern and position of the last answers: since when the client has read without a break. */
   readonly #readingSince = new Map<string, number>();
   readonly #unanswered = new Set<Request>();
+  /** By pattern, the time of the last answer. */
+  readonly #answeredAt = new Map<string, number>();
 
   constructor(connection: ClientConnection, session: Session) {
     this.#connection = connection;
     this.#session = session;
   }
 
-  /** Those of the unanswered requests, of which a reader nearly always has one. */
+  /** Those of the unanswered requests and of recent answers. */
   get patterns(): string[] {
-    return [...new Set([...this.#unanswered].map(({ match }) => String(match)))];
+    const recent = [...this.#answeredAt].flatMap(([match, time]) => (Date.now() - time < READING_MS ? match : []));
+    return [...new Set([...recent, ...[...this.#unanswered].map(({ match }) => String(match))])];
   }
 
   read(request: Request): void {
@@ -59,6 +65,7 @@ export class SocketReads {
     if (chargedBytes > 0 && connection.isInDebt) throw rateError();
     if (connection.isBehind) throw new HalodError('too-many', 'earlier answers have not been read yet');
     remember(this.#readingSince, `${match}\n${page.position}`, since, max);
+    remember(this.#answeredAt, match, Date.now(), max);
     connection.send({ type: 'history', ref, ...page }, chargedBytes);
   }
 }
