@@ -22,7 +22,8 @@ const ALSO_INTERNAL = `advance allow avoid avoids chars check conn connections c
   finish flush greeting handle hasListener isActive item items loading main manager merge obstacle onDeleted onGap onMembers onState
   onSubscribed own phase pick publishes reader readers redirects refusal resend restart run sender started stop tick timeouts
   tries unanswered waitForRoom window endSubscription isForApplication listensToGaps onActive onFull stopReading
-  format incoming listened load outgoing platform ports query watch`;
+  format incoming listened load outgoing platform ports query watch
+  hasAllOf hasSentAll paceMs rewind sendable takeChanged urls wake`;
 const COMMENT = /\/\*[\s\S]*?\*\//g;
 /** The declaration of a member of a class, an interface or a constant. */
 const MEMBER = /(?<=^ {2}(?:(?:abstract|async|get|override|protected|readonly) )*)\w+(?=\??(?:[(:<]| =))/gm;

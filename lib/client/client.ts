@@ -145,7 +145,7 @@ export class Client<T = unknown> extends Emitter<ClientEvents<T>> {
       this.#load(
         () => import('./outbox-driver.js'),
         () => true,
-      ).then(({ runOutbox }) => runOutbox(this, this.#core, this.#runtime, options, this.emit.bind(this)));
+      ).then((part) => part.runOutbox(this, this.#core, this.#runtime, options));
     this.#outbox?.catch(() => {});
   }
 
