@@ -35,6 +35,8 @@ export function parsePlace(position: string): PatternPlace {
   const [, stamp = '', rank, via] = POSITION.exec(position) ?? [];
   const place = { stamp: Number.parseInt(stamp, 36), rank: rank === undefined ? RANK_MAX : Number.parseInt(rank, 36) };
   if (Number.isSafeInteger(place.stamp) && place.stamp > 0 && place.rank <= RANK_MAX) return { ...place, via };
+  if (/\s/.test(position)) throw new HalodError('bad-position', 'the position has a space or a newline');
+  if (/^m~/.test(position)) throw new HalodError('bad-position', 'the position was not written by halod');
   throw new HalodError(
     'bad-position',
     'a pattern is read from `now`, `start` or a position of a pattern, which begins with m~',

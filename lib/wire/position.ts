@@ -89,7 +89,7 @@ export function formatPosition(position: Position): string {
 /** @throws HalodError `bad-position` */
 export function parsePosition(text: string): Position {
   checkGrammar(text);
-  if (text[1] !== '~') throw new HalodError('bad-position', 'this position belongs to several channels');
+  if (text[1] !== '~') throw invalidPosition('belongs to several channels');
   return parseVector(text.slice(2));
 }
 
@@ -143,6 +143,7 @@ export function intersectPositions(a: Position, b: Position): Position {
 }
 
 export function checkGrammar(text: string): void {
+  if (/^m~/.test(text)) throw invalidPosition('belongs to a pattern');
   if (text.length > PUBLIC_LIMITS.positionBytesMax || !GRAMMAR.test(text)) throw invalidPosition();
 }
 
@@ -165,6 +166,6 @@ export function parseVector(text: string): Position {
   return position;
 }
 
-function invalidPosition(): HalodError {
-  return new HalodError('bad-position', 'the position was not written by halod');
+function invalidPosition(why = 'was not written by halod'): HalodError {
+  return new HalodError('bad-position', `the position ${why}`);
 }

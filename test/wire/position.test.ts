@@ -3,6 +3,7 @@ import test from 'ava';
 import { HalodError } from '../../lib/wire/errors.js';
 import type { LogId } from '../../lib/wire/ids.js';
 import { isNewerLog, newLogName } from '../../lib/wire/log-name.js';
+import { parsePlace } from '../../lib/wire/pattern-position.js';
 import {
   coversPosition,
   EMPTY_POSITION,
@@ -128,4 +129,17 @@ test('the time in the name of a log wraps around after about five years, and new
     t.true(isNewerLog(newer, older));
     t.false(isNewerLog(older, newer));
   }
+});
+
+test('the refusal of a position says what is wrong with it', (t) => {
+  for (const [parse, text, message] of [
+    [parsePosition, 'm~abc.1', /belongs to a pattern/],
+    [(text: string) => parseStreamPosition(text, ['a', 'b']), 'm~abc', /belongs to a pattern/],
+    [parsePlace, 'm~abc.1\n', /a space or a newline/],
+    [parsePlace, 'm~abc\r\n', /a space or a newline/],
+    [parsePlace, ' m~abc', /a space or a newline/],
+    [parsePlace, 'm~abc.', /not written by halod/],
+    [parsePlace, '1~AAAAAAAA.1', /begins with m~/],
+  ] as const)
+    t.throws(() => parse(text), { code: 'bad-position', message }, text);
 });
