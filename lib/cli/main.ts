@@ -138,8 +138,9 @@ withCommonOptions(program.command('status'))
   .action(lazy('runStatus', () => import('./status.js')));
 
 withCommonOptions(program.command('state'))
-  .description('show the value of each key of a channel')
-  .argument('<CHANNEL>', 'the channel')
+  .description('show the value of each key of a channel, or of all channels that match')
+  .argument('[CHANNEL]', 'the channel')
+  .option('--match <PATTERN>', 'instead of a channel: all that match, with * for any characters')
   .action(lazy('runState', () => import('./state.js')));
 
 withListOptions(program.command('channels'), 'rate, readers, bytes or keys')

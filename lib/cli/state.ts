@@ -1,20 +1,48 @@
-/** `halod state`: prints the value of each key of a channel. */
+/** `halod state`: prints the value of each key of a channel, or of all channels that match a pattern. */
 import { checkArgument } from './arguments.js';
+import { UsageError } from './failure.js';
 import { exactJson, parseWithLongNumbers } from './long-numbers.js';
 import { colour, escaped, note, printLine } from './output.js';
 import { type CommonOptions, call, pathOf } from './request.js';
 
-interface StateAnswer {
-  readonly state: Record<string, unknown>;
-  readonly gap: boolean;
+interface StateOptions extends CommonOptions {
+  /** Instead of a channel: all that match this pattern. */
+  readonly match?: string;
 }
 
-export async function runState(channel: string, options: CommonOptions): Promise<void> {
+type Values = Record<string, unknown>;
+
+export async function runState(channel: string | undefined, options: StateOptions): Promise<void> {
+  const { match } = options;
+  if (channel !== undefined && match === undefined) return showChannel(channel, options);
+  if (channel === undefined && match !== undefined) return showPattern(match, options);
+  throw new UsageError('name either a channel or, with --match, a pattern');
+}
+
+async function showChannel(channel: string, options: CommonOptions): Promise<void> {
   checkArgument('channel', channel);
-  const answer = await call<StateAnswer>(options, pathOf('state', channel), undefined, 'GET', parseWithLongNumbers);
+  const answer = await get<{ state: Values; gap: boolean }>(options, pathOf('state', channel));
   if (options.json) return printLine(escaped(exactJson(answer)));
-  const values = Object.entries(answer.state);
-  for (const [key, value] of values) printLine(`${colour('bold', escaped(key))}  ${escaped(exactJson(value))}`);
+  printValues(answer.state);
+  const hint = channel.includes('*') ? '; this is one channel with a * in its name; for a pattern, use --match' : '';
   if (answer.gap) note('values may be missing, because all nodes that held the channel have failed');
-  else if (values.length === 0) note('the channel has no keys');
+  else if (Object.keys(answer.state).length === 0) note(`the channel has no keys${hint}`);
+}
+
+async function showPattern(match: string, options: CommonOptions): Promise<void> {
+  checkArgument('channel', match, '--match');
+  const answer = await get<{ state: Record<string, Values> }>(options, `/v1/state?${new URLSearchParams({ match })}`);
+  if (options.json) return printLine(escaped(exactJson(answer)));
+  const channels = Object.keys(answer.state).sort();
+  for (const channel of channels) printValues(answer.state[channel]!, `${colour('cyan', escaped(channel))}  `);
+  if (channels.length === 0) note('no channel that matches has keys');
+}
+
+function get<T>(options: CommonOptions, path: string): Promise<T> {
+  return call<T>(options, path, undefined, 'GET', parseWithLongNumbers);
+}
+
+function printValues(values: Values, prefix = ''): void {
+  for (const [key, value] of Object.entries(values))
+    printLine(`${prefix}${colour('bold', escaped(key))}  ${escaped(exactJson(value))}`);
 }

@@ -1,4 +1,4 @@
-/** `halod channels`, `halod users` and `halod why`, run as processes. */
+/** `halod channels`, `halod users`, `halod why` and `halod state`, run as processes. */
 import test from 'ava';
 import { startNode, TestSocket } from '../node/running.js';
 import { run } from './running.js';
@@ -25,4 +25,25 @@ test('the commands show channels and users, and let no text control the terminal
   t.regex(user.stdout, /websocket .* @ann, room$.*subscribe refused +a\\u001b\[2J +bad-channel/ms);
   t.is(why.stdout, '"ann" is connected, but has not subscribed to "rooms", only to "room".\n');
   t.is(wrong.code, 2);
+});
+
+test('state reads a pattern with --match, and points there from a name with a *', async (t) => {
+  const node = await startNode(t);
+  await node.publish('ticket:2', 'open', { key: 'status' });
+  await node.publish('ticket:1', 'done', { key: 'status' });
+  await node.publish('other', 1, { key: 'status' });
+  const state = (...args: string[]) => run(['state', ...args, '--node', node.url]);
+  const [text, json, none, literal, both, neither] = await Promise.all([
+    state('--match', 'ticket:*'),
+    state('--match', 'ticket:*', '--json'),
+    state('--match', 'a&b#*'),
+    state('ticket:*'),
+    state('other', '--match', 'ticket:*'),
+    state(),
+  ]);
+  t.is(text.stdout, 'ticket:1  status  "done"\nticket:2  status  "open"\n');
+  t.deepEqual(JSON.parse(json.stdout).state, { 'ticket:1': { status: 'done' }, 'ticket:2': { status: 'open' } });
+  t.regex(none.stderr, /no channel that matches has keys/);
+  t.regex(literal.stderr, /has no keys; .* use --match/);
+  t.deepEqual([both.code, neither.code], [2, 2]);
 });
