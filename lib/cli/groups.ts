@@ -20,7 +20,13 @@ export function formatGroups(groups: readonly GroupInfo[]): string[] {
       escaped(group.name),
       ...[group.lag, group.leased, group.setAside].map(formatCount),
       escaped(group.node),
-      escaped('match' in group ? group.match : group.channels.join(', ')),
+      escaped(readsOf(group)),
     ]),
   );
+}
+
+/** Names the kind, because the name of a channel may contain a `*` too. */
+function readsOf(group: GroupInfo): string {
+  if ('match' in group) return `pattern ${group.match}`;
+  return `${group.channels.length === 1 ? 'channel' : 'channels'} ${group.channels.join(', ')}`;
 }

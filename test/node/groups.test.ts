@@ -48,9 +48,18 @@ test('the owner of a group has its metrics, and commands show its lag', async (t
     'halod_group_set_aside_total{group="work"} 0',
   ]);
   for (const command of ['groups', 'status'])
-    t.regex((await run([command, '--node', nodes[0].url])).stdout, /^work +2 +1 +0 +\S+ +order:\*$/m);
+    t.regex((await run([command, '--node', nodes[0].url])).stdout, /^work +2 +1 +0 +\S+ +pattern order:\*$/m);
   await call(nodes[0], PATH, { method: 'DELETE' });
   t.deepEqual(await metrics(), []);
+});
+
+test('the list of groups tells a pattern from a channel with a * in its name', async (t) => {
+  const node = await startNode(t);
+  await put(node, { match: 'order:*' }, '/v1/groups/all');
+  await put(node, { channels: ['order:*'] }, '/v1/groups/one');
+  const { stdout } = await run(['groups', '--node', node.url]);
+  t.regex(stdout, /^all .* pattern order:\*$/m);
+  t.regex(stdout, /^one .* channel order:\*$/m);
 });
 
 test('indexes refer to the messages, and gaps count as done', async (t) => {
