@@ -52,8 +52,15 @@ export class Timeline {
     return this.#settings.nodes - new Set(away.flatMap(({ nodes }) => nodes)).size < this.#settings.acks;
   }
 
+  /** An outage of this length was under way, or began before the nodes had met after those that were. */
   hasOutageOf(lengthMs: number, from: number, to: number): boolean {
-    return this.#outages.some((outage) => overlaps(outage, from, to) && outage.to - outage.from >= lengthMs);
+    let until = to;
+    for (const outage of [...this.#outages].sort((a, b) => a.from - b.from)) {
+      if (!overlaps(outage, from, until)) continue;
+      if (outage.to - outage.from >= lengthMs) return true;
+      until = Math.max(until, outage.to + this.#settings.meetMs);
+    }
+    return false;
   }
 
   /** The end of the first calm period of this length that begins at `from` or later. */
