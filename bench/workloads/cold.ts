@@ -2,6 +2,8 @@
  * Nodes that have just started get 1,000 messages a second, without any warm-up. Their first ten seconds are compared with later
  * ones, and those with the seconds after an operator has first used each of halod's other routes.
  */
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Testbed } from '../harness/testbed.js';
 import { oneUserPerChannel, type Workload } from './workload.js';
@@ -13,12 +15,13 @@ const SETTLING_MS = 30_000;
 const FIRST_USE_S = 3;
 const ROUTES = ['/metrics', '/v1/cluster', '/v1/channels', '/v1/users', '/console'];
 
+/** Not with `fetch`, whose first call compiles its parser on the cores that the nodes need. */
 async function useRoutes({ cluster }: Testbed): Promise<void> {
   for (const route of ROUTES) {
     for (const { host, port } of cluster.endpoints) {
-      const response = await fetch(`http://${host}:${port}${route}`);
-      if (!response.ok) throw new Error(`${route} answers ${response.status}`);
-      await response.arrayBuffer();
+      const [response] = (await once(get(`http://${host}:${port}${route}`), 'response')) as [IncomingMessage];
+      if (response.statusCode! >= 400) throw new Error(`${route} answers ${response.statusCode}`);
+      await once(response.resume(), 'end');
     }
   }
 }
