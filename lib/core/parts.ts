@@ -188,6 +188,7 @@ export class Parts implements ClusterParts {
       slotOf: (channel) => slotOf(channel, this.options.table.slots),
       hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.sources.isRead(channel),
       presenceOf: (...args) => this.presence.presenceOf(...args),
+      wasTroubledWithin: (ms) => this.presence.wasTroubledWithin(ms),
       isRefusing: (peer) => this.network.isRefusing(peer),
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {

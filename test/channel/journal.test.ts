@@ -42,6 +42,7 @@ function startNode(messages = OPTIONS.history.messages) {
     slotOf: (channel) => TABLE.slotOf(channel),
     hasReaders: () => false,
     presenceOf: () => 'unknown',
+    wasTroubledWithin: () => false,
     isRefusing: () => false,
     deliver: () => undefined,
     gapFound: () => undefined,

@@ -200,6 +200,7 @@ export class ScriptedCluster {
       slotOf: (channel) => table.slotOf(channel),
       hasReaders: () => true,
       presenceOf: () => 'unknown',
+      wasTroubledWithin: () => false,
       isRefusing: (peer) => !this.#nodes.get(peer)!.isUp,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),

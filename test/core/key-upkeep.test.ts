@@ -118,3 +118,20 @@ test('a user whose connection ends while a node stalls gets her keys back, becau
   cluster.run(2_000);
   t.deepEqual(cluster.state(owner), { a: 'ann', b: 'ann' });
 });
+
+test('a user whose next poll waits at a stalled node keeps her keys', (t) => {
+  const { cluster, owner, home, session } = holding(3);
+  cluster.run(40_000);
+  const reader = cluster.connect(owner, '', { relay: true });
+  reader.session.onMessage({ type: 'subscribe', channel: 'room' }, cluster.now);
+  session.onClosed(cluster.now, true);
+  cluster.run(1_100);
+  // shorter than it takes to be declared failed
+  home.alive = false;
+  cluster.run(1_200);
+  home.alive = true;
+  cluster.run(1_500);
+  join(cluster, home);
+  cluster.run(3_000);
+  t.deepEqual([cluster.state(), reader.sink.entries], [{ a: 'ann', b: 'ann' }, []]);
+});

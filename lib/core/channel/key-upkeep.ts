@@ -11,7 +11,6 @@ import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
 import type { Dispute } from './key-store.js';
 import type { Keys, Newest } from './keys.js';
-import type { Lease } from './lease.js';
 import type { Owner } from './owner.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
@@ -32,8 +31,10 @@ const WARNING_INTERVAL_MS = 10 * 60_000;
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
 export interface UpkeepPorts
-  extends Pick<ChannelsPorts, 'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'warn'> {
-  readonly lease: Pick<Lease, 'lapsedAt'>;
+  extends Pick<
+    ChannelsPorts,
+    'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'wasTroubledWithin' | 'warn'
+  > {
   isReadable(channel: string): boolean;
 }
 
@@ -123,7 +124,7 @@ export class KeyUpkeep {
     const presence = this.#ports.presenceOf(keys.channel, boundTo!, graceEndsAt, this.#now);
     if (presence === 'unknown' || (presence === 'present' && !isHidden)) return false;
     const isWhole =
-      this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && this.#now - this.#ports.lease.lapsedAt >= USERS_RETURN_MS;
+      this.#copies.isWholeFor(USERS_RETURN_MS, this.#now) && !this.#ports.wasTroubledWithin(USERS_RETURN_MS);
     const isOverdue = isHidden && this.#ageOf(stamp) >= HIDDEN_MS_MAX;
     if (presence === 'present') this.#repeat(keys, value, { hidden: false });
     else if (presence === 'left' || isWhole || isOverdue) this.#remove(keys, value);

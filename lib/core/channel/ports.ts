@@ -30,6 +30,8 @@ export interface ChannelsPorts {
    * `reportsUntil`. Asking makes the node find out.
    */
   presenceOf(channel: string, user: string, reportsUntil: number, now: number): UserPresence;
+  /** A node has stalled, failed or come back within this time, and so may have kept users away. */
+  wasTroubledWithin(ms: number): boolean;
   /** The node's address refuses connections, so its process is not running. */
   isRefusing(peer: NodeId): boolean;
   /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */

@@ -130,7 +130,7 @@ export class LocalReaders {
   }
 
   keepLeavingUntil(until: number): void {
-    this.#keepsLeavingUntil = until;
+    this.#keepsLeavingUntil = Math.max(this.#keepsLeavingUntil, until);
   }
 
   /** Removes one connection of a user. Returns true if the user has no other. */

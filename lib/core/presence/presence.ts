@@ -9,6 +9,7 @@
 import { HalodError } from '../../wire/errors.js';
 import type { NodeId, Slot } from '../../wire/ids.js';
 import { encodePresence, type PresenceMessage } from '../../wire/presence.js';
+import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import { ruleOf } from '../channel/options.js';
 import { Deque } from '../memory/deque.js';
@@ -167,6 +168,10 @@ export class ChannelPresence {
     return presence === 'present' || this.#backlog.handledUpTo >= reportsUntil ? presence : 'unknown';
   }
 
+  wasTroubledWithin(ms: number): boolean {
+    return this.#rosters.wasTroubledWithin(ms);
+  }
+
   /** Whether the channel's feed must find a new owner soon, because the owner only asks nodes with a stream who reads there. */
   isTracked(channel: string): boolean {
     // an owner of an earlier release does not wait for late streams
@@ -298,6 +303,8 @@ export class ChannelPresence {
       this.#renewAt = now + PRESENCE_TIMES.renewMs;
       this.#renew(COST_PER_SHARE);
     }
+    // timers run before sockets are read, so after a stall a user's next poll may be waiting in one
+    if (now >= this.#nextBatchAt + PRESENCE_TIMES.stallMs) this.#reports.keepLeavingUntil(now + TIMEOUTS.goneMs);
     if (now >= this.#nextBatchAt) {
       this.#nextBatchAt = now + PRESENCE_TIMES.batchMs;
       this.#reports.sendChanges();

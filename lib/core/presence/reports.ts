@@ -99,6 +99,10 @@ export class Reports {
     this.#finishLater(local);
   }
 
+  keepLeavingUntil(until: number): void {
+    for (const local of this.#changed) local.keepLeavingUntil(until);
+  }
+
   /** Reports do not wait in the backlog, because the owner would meanwhile take a user who has moved here for gone. */
   sendChanges(): void {
     this.#sendChanged(COST_PER_SHARE);

@@ -32,7 +32,7 @@ export class Rosters {
     this.#rosterParts = {
       newVersion: () => `${this.#versionPrefix}.${(++this.#lastVersion).toString(36)}`,
       streamsComeUntil: () => this.#streamsComeUntil,
-      isTroubled: () => this.#isTroubled(),
+      isTroubled: () => this.wasTroubledWithin(PRESENCE_TIMES.troubledMs),
       ...parts,
     };
     this.#versionPrefix = parts.ports.random.name(6);
@@ -70,6 +70,15 @@ export class Rosters {
     }
     roster.keepUntil(now + PRESENCE_TIMES.leaseMs);
     return roster.presenceOf(user);
+  }
+
+  /** A node is silent, or one has changed its state within this time. One that refuses connections holds no client up. */
+  wasTroubledWithin(ms: number): boolean {
+    const { channels, membership, network, slices } = this.#parts;
+    const since = slices.now - ms;
+    const mayHoldUp = ({ id, state, stateSince }: Member): boolean =>
+      stateSince > since || ((state === 'suspect' || state === 'failed') && !network.isRefusing(id));
+    return channels.lease.lapsedAt > since || membership.members().some(mayHoldUp);
   }
 
   onUnwatch(from: NodeId, channel: string): void {
@@ -138,15 +147,6 @@ export class Rosters {
       },
       send: (node, items) => this.#parts.send(node, { type: 'track', items }),
     });
-  }
-
-  /** A node is silent, or one has just failed or come back. One that refuses connections holds no client up. */
-  #isTroubled(): boolean {
-    const { channels, membership, network, slices } = this.#parts;
-    const since = slices.now - PRESENCE_TIMES.troubledMs;
-    const mayHoldUp = ({ id, state, stateSince }: Member): boolean =>
-      stateSince > since || ((state === 'suspect' || state === 'failed') && !network.isRefusing(id));
-    return channels.lease.lapsedAt > since || membership.members().some(mayHoldUp);
   }
 
   #find(channel: string): Roster | undefined {
