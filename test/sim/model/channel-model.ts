@@ -101,6 +101,11 @@ export class ChannelModel {
     return this.mayFollow(write, at).some(({ kind }) => kind === 'clear');
   }
 
+  /** A clearing frees the id, so an app's retry is a new claim, although its unanswered first attempt may have the key at this time. */
+  mayHaveWonFirst(claim: Write, at: number): boolean {
+    return this.mayBeStored(claim) && this.mayBeCleared(claim, claim.returnedAt) && at < claim.returnedAt;
+  }
+
   /** The edit or the change of its key that has surely replaced the write by this time. */
   replacementOf(write: Write, at: number): Write | undefined {
     const replaces = (other: Write) => (write.key === undefined ? edits(other, write) : other.key === write.key);

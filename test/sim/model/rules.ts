@@ -143,7 +143,8 @@ class Judge {
           // the repeat of a claim that has lost is refused too, also if it had won on one side of a split
           const mayHaveLost = set.outcome === 'exists' || (set.ifAbsent && this.#isDivided(set));
           if (mayHaveLost && hasSameId(set, write)) return true;
-          const mayBeValue = set.outcome !== 'exists' && set.kind === 'set' && set.key === write.key;
+          const mayHaveWon = set.outcome !== 'exists' || channel.mayHaveWonFirst(set, calledAt);
+          const mayBeValue = mayHaveWon && set.kind === 'set' && set.key === write.key;
           return mayBeValue && !channel.isOutdated(set, calledAt);
         });
       case 'ended':
@@ -219,9 +220,7 @@ class Judge {
     const { calledAt, returnedAt } = read;
     for (const set of shown) {
       const replacement = channel.replacementOf(set, calledAt);
-      // a clearing frees the id, so an app's retry is a new claim, although its unanswered first attempt had the key
-      const mayHaveWon =
-        channel.mayBeStored(set) && channel.mayBeCleared(set, set.returnedAt) && calledAt < set.returnedAt;
+      const mayHaveWon = channel.mayHaveWonFirst(set, calledAt);
       // an attempt for which the caller has not waited may come after the key is free again
       const isFreedBy = ({ kind }: Write): boolean => kind === 'delete' || kind === 'clear' || kind === 'remove';
       const mayWinLate = set.wasAbandoned === true && channel.mayFollow(set, returnedAt).some(isFreedBy);
