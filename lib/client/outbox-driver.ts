@@ -57,7 +57,7 @@ export function runOutbox(
     clearTimeout(timer);
     if (core.isClosed) return outbox.close();
     runtime.run((now) => outbox.step(now));
-    timer = setTimeout(step, outbox.stepAt - performance.now());
+    timer = setTimeout(step, Math.max(0, outbox.stepAt - performance.now()));
     reportOtherUser();
   };
   // not with a timer, which a browser delays in a hidden tab
