@@ -37,6 +37,11 @@ export class ClusterClock {
     return this.#offsetMs + now;
   }
 
+  /** What the peer's cluster clock shows, as far as this node has measured that. */
+  atPeer(peer: NodeId, now: number): number {
+    return this.at(now) + (this.#peers.get(peer)?.aheadMs ?? 0);
+  }
+
   /** When the first node started of which this one has heard, directly or not; 0 if one has restored a history. */
   get beganAt(): number {
     return this.#beganAt;

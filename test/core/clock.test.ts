@@ -83,3 +83,10 @@ test('the time that a peer reports over a slow link is ignored', (t) => {
   t.deepEqual(clocks.clusterAheadSeconds, [7_200, 0]);
   t.false(clocks.ofNode[0]!.wasCompared);
 });
+
+test('a node knows what the clock of a peer shows, also if the difference is too small to be corrected', (t) => {
+  const clocks = new Clocks([0, 400]);
+  clocks.exchangeTimes();
+  const [own, other] = clocks.ofNode;
+  t.true(Math.abs(own!.atPeer('n1' as NodeId, clocks.now) - other!.at(clocks.now)) < 5);
+});

@@ -71,7 +71,13 @@ test('a new reader asks the owner for an entry that was held up in the link, sin
   harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 0, entries });
   harness.tick(2_000);
   t.deepEqual([old.got.length, late.got.length], [2, 1]);
-  t.is(harness.lastSent('read').after, '1~AAAAAAAA.7');
+  const { req, after } = harness.lastSent('read');
+  t.is(after, '1~AAAAAAAA.7');
+  const answer = { owner: true, gap: null, entries, position: '1~AAAAAAAA.8', complete: true, isSearching: false };
+  harness.reads.onAnswer(OWNER, { type: 'read-answer', req, channel: 'c', ...answer }, 2_000);
+  const more = [{ ...entry(A, 9), time: 600 }];
+  harness.feeds.onMessage(OWNER, { type: 'feed-entries', channel: 'c', streamId, at: 1, entries: more });
+  t.deepEqual([late.state, late.got.length], ['live', 3], 'it asks only once');
 });
 
 test('of many readers that wait for the stream, none starts after a message that comes before its turn', (t) => {

@@ -67,7 +67,7 @@ export class FeedHarness {
 
   constructor() {
     const parts: FeedParts = {
-      clock: { at: (now) => now },
+      clock: { atPeer: (_, now) => now },
       self: ME,
       slices: this.slices,
       remoteReads: this.reads,

@@ -47,7 +47,7 @@ export class Feed {
   #state = IDLE;
   /** No integer at first, or V8 would rebuild all feeds at a join. */
   #interruptedAt = Number.NEGATIVE_INFINITY;
-  /** When the newest live reader subscribed. */
+  /** When the newest of the live readers subscribed that have never asked the owner. */
   #newestAttachedAt = Number.NEGATIVE_INFINITY;
   /** The last other node that streamed to this feed, and how many entries it has sent in that stream. */
   #lastOwner: NodeId | null = null;
@@ -135,19 +135,19 @@ export class Feed {
 
   /** `at`: the reader's own position. */
   addLive(reader: FeedReader, at: Position): void {
+    if (!reader.hasCaughtUp) this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
     reader.goLive(at, this.#cursor);
     this.#removeLagging(reader);
     // the answer to a peer's read must not overtake its entries, and the app expects its own message before the answer
     this.liveReaders.add(reader, reader.isClient);
-    this.#newestAttachedAt = Math.max(this.#newestAttachedAt, reader.attachedAt);
   }
 
-  /** Live readers that have subscribed after this time go back to catching up. Returns whether there were any. */
+  /** Live readers that have subscribed after this time, and have never asked the owner, catch up. False if there are none. */
   holdBackSince(at: number): boolean {
     if (this.#newestAttachedAt <= at) return false;
     this.#newestAttachedAt = at;
     const cursor = new Map(this.#cursor);
-    for (const reader of this.liveReaders.all().filter(({ attachedAt }) => attachedAt > at)) {
+    for (const reader of this.liveReaders.all().filter((one) => !one.hasCaughtUp && one.attachedAt > at)) {
       this.liveReaders.deliverWaiting(reader);
       if (reader.state !== 'live') continue;
       this.liveReaders.delete(reader);

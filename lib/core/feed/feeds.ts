@@ -198,7 +198,7 @@ export class Feeds {
         feed.beginStream(from, parsePosition(m.position), m.hasEnded === true);
         return this.#catchUp.onEstablished(feed);
       case 'feed-entries':
-        if (state.kind !== 'remote' || !this.#deliverStreamed(feed, m.at, m.entries))
+        if (state.kind !== 'remote' || !this.#deliverStreamed(from, feed, m.at, m.entries))
           this.#interrupt(feed, FEED_TIMES.retryMs);
         return;
       case 'feed-gap':
@@ -213,10 +213,10 @@ export class Feeds {
   }
 
   /** An entry that was held up in the link may have been deleted before a reader subscribed, so that reader asks the owner. */
-  #deliverStreamed(feed: Feed, sentBefore: number, entries: readonly Entry[]): boolean {
+  #deliverStreamed(from: NodeId, feed: Feed, sentBefore: number, entries: readonly Entry[]): boolean {
     const { clock, slices } = this.#parts;
     const oldest = entries.find(({ kind }) => kind !== 'ephemeral');
-    const ageMs = oldest === undefined ? 0 : clock.at(slices.now) - oldest.time;
+    const ageMs = oldest === undefined ? 0 : clock.atPeer(from, slices.now) - oldest.time;
     if (feed.holdBackSince(slices.now - ageMs + FEED_TIMES.lateMs)) this.#toRevisit.add(feed);
     return feed.deliverStreamed(sentBefore, entries);
   }

@@ -8,7 +8,7 @@ import type { PeerNetwork } from '../peer-network.js';
 import type { Placement } from '../placement.js';
 
 export interface FeedParts extends Pick<Basics, 'self' | 'slices'> {
-  readonly clock: Pick<ClusterClock, 'at'>;
+  readonly clock: Pick<ClusterClock, 'atPeer'>;
   readonly network: Pick<PeerNetwork, 'sendRouting'>;
   readonly placement: Pick<Placement, 'slotOf' | 'ownerOf' | 'isHolder'>;
   readonly channels: Pick<Channels, 'serves' | 'hurry' | 'isReadable'>;

@@ -43,6 +43,8 @@ export abstract class FeedReader {
    */
   #ahead: Map<LogId, number> | null = null;
 
+  #hasCaughtUp = false;
+
   constructor(channel: string, after: StartWord | Position, now: number) {
     this.channel = channel;
     this.attachedAt = now;
@@ -59,6 +61,11 @@ export abstract class FeedReader {
 
   get hasStarted(): boolean {
     return this.#start !== 'unconfirmed';
+  }
+
+  /** False for a reader that has joined its feed at the head, without a read. */
+  get hasCaughtUp(): boolean {
+    return this.#hasCaughtUp;
   }
 
   get isAhead(): boolean {
@@ -91,6 +98,7 @@ export abstract class FeedReader {
 
   catchUpFrom(after: StartWord | Position): void {
     this.#state = 'catching';
+    this.#hasCaughtUp = true;
     this.#after = after;
     this.#ahead = null;
   }
