@@ -22,7 +22,7 @@ const RELEASE_WITHOUT_KEYS = '1.0.0-rc.1';
 
 type LoadMessage = Extract<RoutingMessage, { type: 'load' }>;
 
-export interface NetworkParts extends Pick<Basics, 'ports' | 'core'> {
+export interface NetworkParts extends Pick<Basics, 'ports' | 'core' | 'slices'> {
   readonly clock: ClusterClock;
   readonly membership: Pick<Membership, 'get' | 'digest'>;
   readonly placement: Pick<Placement, 'table'>;
@@ -49,6 +49,7 @@ export class PeerNetwork {
   readonly #silenceMs: number;
   #lastLoad: LoadMessage | null = null;
   #nextReportAt = 0;
+  #faultAt = Number.NEGATIVE_INFINITY;
 
   constructor(parts: NetworkParts, leaseMs: number) {
     this.#silenceMs = Math.max(leaseMs, 1.25 * REPORT_INTERVAL_MS);
@@ -57,6 +58,11 @@ export class PeerNetwork {
 
   get linked(): ReadonlySet<NodeId> {
     return this.#linked;
+  }
+
+  /** When a peer was last suspected, declared failed, or found to be back. */
+  get faultAt(): number {
+    return this.#faultAt;
   }
 
   get unreachable(): Iterable<NodeId> {
@@ -106,6 +112,8 @@ export class PeerNetwork {
     if (from === undefined) this.#newMembers.add(peer);
     if (from === 'suspect' && to === 'alive') this.#parts.sessionMoves.rescan();
     if (to === 'forgotten') this.#forget(peer);
+    else if ([from, to].some((state) => state === 'suspect' || state === 'failed'))
+      this.#faultAt = this.#parts.slices.now;
     // a member may fail before this node has ever had a link with it, so its release has to show its version
     if (this.#linked.has(peer)) return;
     if (release === RELEASE_WITHOUT_KEYS && to !== 'forgotten') this.#oldPeers.add(peer);

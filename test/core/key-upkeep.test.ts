@@ -135,3 +135,14 @@ test('a user whose next poll waits at a stalled node keeps her keys', (t) => {
   cluster.run(3_000);
   t.deepEqual([cluster.state(), reader.sink.entries], [{ a: 'ann', b: 'ann' }, []]);
 });
+
+test('a user who leaves just after a node has joined does not get her keys back', (t) => {
+  const { cluster, home, session } = holding(3);
+  cluster.add();
+  cluster.run(3_800);
+  session.onMessage({ type: 'unsubscribe', channel: 'room' }, cluster.now);
+  cluster.run(15_000);
+  join(cluster, home);
+  cluster.run(3_000);
+  t.deepEqual(cluster.state(), {});
+});

@@ -8,7 +8,7 @@ const [A, B] = ['a' as NodeId, 'b' as NodeId];
 function networkOf(mayReturn: (peer: NodeId) => boolean): PeerNetwork {
   const get = (peer: NodeId) => ({ state: mayReturn(peer) ? 'alive' : 'left', record: { url: `http://${peer}` } });
   const parts = { clock: new ClusterClock(() => 0), membership: { get }, core: { requestFlush: () => undefined } };
-  return new PeerNetwork(parts as unknown as NetworkParts, 2_250);
+  return new PeerNetwork({ ...parts, slices: { now: 0 } } as unknown as NetworkParts, 2_250);
 }
 
 test('an old member counts without any link, until it has left or is forgotten', (t) => {

@@ -10,7 +10,7 @@ export const PRESENCE_TIMES = {
   lostMs: 3_000,
   /** After slots have moved, the new owner waits this long for reports before it treats missing users as gone. */
   settleMs: 3_000,
-  /** For this long after a node has changed its state, a user whose connection ends is only missing, and has not left. */
+  /** For this long after a node has stalled, failed or come back, a user whose connection ends is only missing, and has not left. */
   troubledMs: 5_000,
   /** After a stall of this length, users without a connection get their time to come back anew. */
   stallMs: 1_000,
