@@ -266,9 +266,10 @@ class Judge {
     const received = new Map<Write, string>();
     /** What the app still shows, with the id of its message. */
     const screen = new Map<Write, string>();
-    let gapAt = -NEVER;
+    /** When each message first came, and when each gap did. */
+    const [cameAt, gaps] = [new Map<Write, number>(), [] as number[]];
     for (const event of reading.events) {
-      if (event.type === 'gap') gapAt = event.at;
+      if (event.type === 'gap') gaps.push(event.at);
       else if (event.type === 'deleted') {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
@@ -286,6 +287,7 @@ class Judge {
             this.#report('delivered-once', event.at, `${where} got twice`, write);
           if (event.user !== undefined && event.user !== write.user)
             this.#report('own-login', event.at, `${where} got as a message of ${event.user}`, write);
+          if (!received.has(write)) cameAt.set(write, event.at);
           received.set(write, event.id);
           screen.set(write, write.target ?? event.id);
         }
@@ -294,7 +296,7 @@ class Judge {
     const staysFor = ({ returnedAt }: Write) => reading.endedAt >= this.#timeline.afterCalm(returnedAt, ANSWER_MS);
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
-      if (!isDue || screen.has(write) || gapAt >= write.calledAt || channel.mayBeDeleted(write, NEVER)) continue;
+      if (!isDue || screen.has(write) || channel.mayBeDeleted(write, NEVER)) continue;
       // docs/guarantees.md: an empty channel is forgotten after a day, which may begin before the reader is back from a fault
       const isBackBy =
         write.returnedAt + (this.#timeline.isCalm(write.calledAt - RETURN_MS, write.calledAt) ? 0 : RETURN_MS);
@@ -310,12 +312,14 @@ class Judge {
       const later = [...received.keys()].find(
         (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, other.returnedAt),
       );
+      const gapIsDueBy = later === undefined || received.has(write) ? NEVER : cameAt.get(later)!;
+      if (gaps.some((at) => at >= write.calledAt && at <= gapIsDueBy)) continue;
       const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
       if (staysFor(write) || later) this.#report('no-silent-hole', write.returnedAt, `${where} ${why}`, write, later);
     }
     for (const write of reading.by === 'group' ? [] : screen.keys()) {
       const deletion = channel.deletionOf(write, NEVER);
-      if (deletion !== undefined && staysFor(deletion) && gapAt < deletion.calledAt)
+      if (deletion !== undefined && staysFor(deletion) && gaps.every((at) => at < deletion.calledAt))
         this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
     }
   }
