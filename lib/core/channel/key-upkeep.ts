@@ -46,6 +46,7 @@ export class KeyUpkeep {
   readonly #run: (budget: number) => void;
   readonly #nextExpiryAt = new WeakMap<Keys, number>();
   #warnAt = 0;
+  #lackedEntriesAt = Number.NEGATIVE_INFINITY;
 
   constructor(store: ChannelStore, copies: Copies, owner: Owner, ports: UpkeepPorts) {
     this.#store = store;
@@ -69,10 +70,13 @@ export class KeyUpkeep {
 
   *#work(): Generator<number, void> {
     const { keys } = this.#store;
+    // absent nodes may have deleted a disputed value, and its repeat would come after that deletion
+    if (this.#copies.mayLackEntries) this.#lackedEntriesAt = this.#now;
     for (const [name, dispute] of keys.disputes) {
-      if (!this.#copies.table || this.#now < dispute.since + DISPUTE_WAIT_MS) continue;
+      const waitedMs = this.#now - Math.max(dispute.since, this.#lackedEntriesAt);
+      if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
       if (this.#ports.isReadable(dispute.channel)) this.#settle(name, dispute);
-      else if (this.#now > dispute.since + this.#store.options.extraCopyMs) keys.disputes.delete(name);
+      else if (waitedMs > this.#store.options.extraCopyMs) keys.disputes.delete(name);
       yield COST.send;
     }
     for (const ofChannel of keys.withBound) {
