@@ -163,8 +163,14 @@ export class Takeover {
     const round: Round = { request: this.#copies.nextRequest(), slots, waitingFor, deadline };
     this.#rounds.set(round.request, round);
     for (const peer of waitingFor) if (peer.isUp) this.#askPeer(round, peer);
-    if (waitingFor.size === 0) this.#endRound(round, now);
+    this.#endIfAnswered(round, now);
     return round;
+  }
+
+  /** A node that was cut off may only take others for failed. If they are enough to hold entries alone, it waits to hear of them. */
+  #endIfAnswered(round: Round, now: number): void {
+    const waitsForAbsent = this.#owner.isPaused && this.#copies.mayLackEntries;
+    if (round.waitingFor.size === 0 && !waitsForAbsent) this.#endRound(round, now);
   }
 
   #askPeer({ request, slots }: Pick<Round, 'request' | 'slots'>, peer: Peer): void {
@@ -182,7 +188,7 @@ export class Takeover {
     }
     if (this.#unanswered.get(request)?.waitingFor.delete(peer)) this.#ports.onReadable?.();
     const round = this.#rounds.get(request);
-    if (round?.waitingFor.delete(peer) && round.waitingFor.size === 0) this.#endRound(round, now);
+    if (round?.waitingFor.delete(peer)) this.#endIfAnswered(round, now);
   }
 
   /** Whether entries of the slot that a peer has listed are still on their way, or a slow peer may have all of them. */
@@ -221,11 +227,12 @@ export class Takeover {
       if (slots.size > 0 && waitingFor.has(peer)) this.#askPeer({ request, slots: [...slots] }, peer);
   }
 
-  /** The members have changed. Stops waiting for nodes that are dead. */
+  /** The members have changed. Stops waiting for nodes that are dead, and after `askAgain` also asks those that are back. */
   onTable(now: number): void {
+    if (this.#owner.isPaused) this.askAgain(now);
     for (const round of [...this.#rounds.values()]) {
       for (const peer of round.waitingFor) if (!peer.isLive) round.waitingFor.delete(peer);
-      if (round.waitingFor.size === 0) this.#endRound(round, now);
+      this.#endIfAnswered(round, now);
     }
   }
 
