@@ -148,7 +148,7 @@ export class Owner {
     // only deletions, and the values that this node itself removes or repeats, may follow the end
     const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
     // checked before the numbers, because the first such refusal leaves a hole in them
-    if (channel?.hasEnded && !mayFollowEnd) return request.done(this.#refusalOfEnded(request));
+    if (channel?.hasEnded && !mayFollowEnd) return request.done(this.#refusalOfEnded(request, channel));
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
@@ -177,8 +177,9 @@ export class Owner {
   }
 
   /** A previous owner may have stored an earlier attempt before the end, or after retention had removed that. It may turn up later. */
-  #refusalOfEnded({ firstTriedAt }: EntryRequest): AppendResult {
-    return firstTriedAt < this.#slotsChangedAt ? MAY_PRECEDE_END : CHANNEL_ENDED;
+  #refusalOfEnded({ firstTriedAt }: EntryRequest, channel: Channel): AppendResult {
+    const mayHaveBeenOpen = this.#store.stampAt(firstTriedAt) <= channel.endStamp || this.#store.isOverLimit(channel);
+    return mayHaveBeenOpen && firstTriedAt < this.#slotsChangedAt ? MAY_PRECEDE_END : CHANNEL_ENDED;
   }
 
   /** Decides on a message whose number or id the channel has, or had. */
