@@ -116,8 +116,8 @@ export class ChannelModel {
   #mayBeForgotten(removal: Write, set: Write): boolean {
     if (set.kind !== 'set') return false;
     // a newer value is forgotten with its own removal
-    const isRemovalOfKey = ({ kind, key }: Write): boolean =>
-      kind === 'clear' || (kind === 'remove' && key === set.key);
+    const isRemovalOfKey = (later: Write): boolean =>
+      deletes(later, removal) || (later.kind === 'remove' && later.key === set.key);
     if (removal.kind === 'set')
       return this.mayFollow(removal, NEVER).some((later) => isRemovalOfKey(later) && this.#mayBeForgotten(later, set));
     const { calledAt, returnedAt } = removal;

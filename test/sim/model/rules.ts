@@ -297,10 +297,7 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || channel.mayBeDeleted(write, NEVER)) continue;
-      // docs/guarantees.md: an empty channel is forgotten after a day, which may begin before the reader is back from a fault
-      const isBackBy =
-        write.returnedAt + (this.#timeline.isCalm(write.calledAt - RETURN_MS, write.calledAt) ? 0 : RETURN_MS);
-      if (this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, write.calledAt, isBackBy)) continue;
+      if (this.#mayBeForgottenUnread(write)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       const removals = channel.writes.filter((other) => other !== write && other.kind === 'remove');
       if ([...screen.keys(), ...removals].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
@@ -319,9 +316,16 @@ class Judge {
     }
     for (const write of reading.by === 'group' ? [] : screen.keys()) {
       const deletion = channel.deletionOf(write, NEVER);
-      if (deletion !== undefined && staysFor(deletion) && gaps.every((at) => at < deletion.calledAt))
+      if (deletion === undefined || this.#mayBeForgottenUnread(deletion)) continue;
+      if (staysFor(deletion) && gaps.every((at) => at < deletion.calledAt))
         this.#report('deletion-reaches-readers', deletion.returnedAt, `${where} still shows`, write, deletion);
     }
+  }
+
+  /** docs/guarantees.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
+  #mayBeForgottenUnread({ calledAt, returnedAt }: Write): boolean {
+    const isBackBy = returnedAt + (this.#timeline.isCalm(calledAt - RETURN_MS, calledAt) ? 0 : RETURN_MS);
+    return this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, calledAt, isBackBy);
   }
 
   /** A reader of a pattern, or a group, gets a message for the first time at `at`, having got those in `before`. */
