@@ -230,6 +230,20 @@ test('a late retry neither brings a deleted message back nor deletes again', (t)
   t.deepEqual(historyIds(cluster, node), ['b']);
 });
 
+test('a retry is not told `ended` if a clearing that was on its way may have deleted its first attempt', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const node = cluster.nodes[0]!;
+  cluster.run(2_000);
+  const askedAt = cluster.now;
+  cluster.run(100);
+  const message = { explicitId: 'a', firstTriedAt: cluster.now };
+  outcomeOf(cluster, node, message);
+  outcomeOf(cluster, node, { explicitId: 'clearing', data: 'null', kind: 'deletion', firstTriedAt: askedAt });
+  outcomeOf(cluster, node, { explicitId: 'last', kind: 'end' });
+  t.deepEqual([outcomeOf(cluster, node, message), outcomeOf(cluster, node, { explicitId: 'a' })], ['unknown', 'ended']);
+});
+
 test('a node that was away while a channel was cleared and filled again hides no new message and brings back no old one', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3, withHistory(3));

@@ -31,6 +31,14 @@ type Identified = Omit<NewMessage, 'channel' | 'data'>;
  */
 type RemovedId = 'free' | 'remember' | 'pass on';
 
+interface Clearing {
+  /** −∞ if another process has stored it. */
+  readonly askedAt: number;
+  readonly storedAt: number;
+  /** The `clearedStamp` before it, which is the seed of the ids that it has freed. */
+  readonly before: number;
+}
+
 export class Deduplicator {
   readonly #entries: Entries;
   readonly #entryAt: EntryAt;
@@ -46,8 +54,7 @@ export class Deduplicator {
   #mayHaveDuplicates = new Set<Channel>();
   /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
-  /** When each channel's last clearing was asked for, and the `clearedStamp` before it, which is the seed of the ids that it has freed. */
-  readonly #lastClearings = new WeakMap<Channel, { readonly askedAt: number; readonly before: number }>();
+  readonly #lastClearings = new WeakMap<Channel, Clearing>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
@@ -183,10 +190,10 @@ export class Deduplicator {
    * Frees the ids of a channel that was just cleared; `before` is its previous `clearedStamp`. Entries after the clearing keep their
    * ids, under the new seed. Returns the addresses of those that were hidden as duplicates and are now shown.
    */
-  freeIds(channel: Channel, before: number): number[] {
+  freeIds(channel: Channel, before: number, now: number): number[] {
     const stamp = channel.clearedStamp;
     const askedAt = channel.deletionNaming(null)?.askedAt ?? Number.NEGATIVE_INFINITY;
-    this.#lastClearings.set(channel, { askedAt, before });
+    this.#lastClearings.set(channel, { askedAt, storedAt: now, before });
     const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
@@ -293,6 +300,12 @@ export class Deduplicator {
     const clearing = this.#lastClearings.get(channel);
     if (clearing === undefined || entry.explicitId === '' || firstTriedAt + 1 >= clearing.askedAt) return false;
     return this.#ids.has(hashOf(channel, entry, clearing.before));
+  }
+
+  /** The publish began while the last clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
+  mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
+    const { askedAt = Number.NEGATIVE_INFINITY, storedAt = 0 } = this.#lastClearings.get(channel) ?? {};
+    return askedAt > Number.NEGATIVE_INFINITY && firstTriedAt + 1 >= askedAt && firstTriedAt + 1 < storedAt;
   }
 
   /** `address`: of the message's entry; undefined if retention has removed it. */

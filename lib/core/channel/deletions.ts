@@ -76,7 +76,7 @@ export class Deletions {
     this.onDiscarded();
     channel.onCleared(stamp);
     this.#keys.onClearing(channel.name, stamp);
-    for (const address of this.#deduplicator.freeIds(channel, before)) {
+    for (const address of this.#deduplicator.freeIds(channel, before, now)) {
       const entry = this.#entries.at(address);
       if (entry.hasTags) this.#keys.onAdded(entry, false, now);
     }

@@ -38,6 +38,7 @@ const MAY_PRECEDE_END = refusal(
   'unknown',
   'the channel has ended, but its previous owner may have stored this message',
 );
+const MAY_BE_CLEARED = refusal('unknown', 'the message is refused now, but may have been stored before a clearing');
 const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
@@ -148,20 +149,27 @@ export class Owner {
     // only deletions, and the values that this node itself removes or repeats, may follow the end
     const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
     // checked before the numbers, because the first such refusal leaves a hole in them
-    if (channel?.hasEnded && !mayFollowEnd) return request.done(this.#refusalOfEnded(request, channel));
+    if (channel?.hasEnded && !mayFollowEnd)
+      return this.#refuse(request, channel, this.#refusalOfEnded(request, channel));
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
     if (isEnd(kind) && request.entry.channel.startsWith('@')) return request.done(CANNOT_END);
     const refusedByState = this.#refusalByState(request.entry, slot);
     if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
-    if (refusedByState !== null) return request.done(refusedByState);
+    if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(
       request,
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
       now,
     );
+  }
+
+  /** A refusal says that no attempt was stored. */
+  #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
+    const isFinal = result !== SLOT_MOVED && channel !== undefined;
+    request.done(isFinal && this.#store.deduplicator.mayHideEarlierAttempt(channel, request) ? MAY_BE_CLEARED : result);
   }
 
   /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
