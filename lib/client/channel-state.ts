@@ -4,7 +4,6 @@
  */
 import type { WireMessage } from '../wire/client.js';
 import type { HalodError } from '../wire/errors.js';
-import type { LogId } from '../wire/ids.js';
 import { isLostName, parsePosition } from '../wire/position.js';
 import type { History } from '../wire/queries.js';
 import { KeyValues } from './core/key-values.js';
@@ -78,23 +77,25 @@ export class ChannelState {
   }
 
   async #readPages(): Promise<void> {
-    const pages: (readonly WireMessage[])[] = [];
+    const pages: History[] = [];
     const read = this.#calls.core.readers.get(this.#channel)?.position;
-    let statePosition = '';
     for (let after: string | undefined = 'state'; after; ) {
-      const { messages, more, position }: History = await this.#calls.client.history(this.#channel, { after });
-      pages.push(messages);
-      statePosition = position;
-      after = more && `state-${messages[messages.length - 1]!.version}`;
+      const page: History = await this.#calls.client.history(this.#channel, { after });
+      pages.push(page);
+      after = page.more && `state-${page.messages[page.messages.length - 1]!.version}`;
     }
-    this.#values.reset([...pages.flat(), ...this.#meanwhile]);
+    this.#values.reset(
+      pages.flatMap(({ messages }) => messages),
+      pages[0]!.position,
+    );
+    for (const message of this.#meanwhile) this.#values.apply(message);
     this.isLoaded = true;
     this.#announce();
     this.#calls.onActive();
-    this.#loadsBehind = isBehind(statePosition, read) ? this.#loadsBehind + 1 : 0;
+    this.#loadsBehind = isBehind(pages.pop()!.position, read) ? this.#loadsBehind + 1 : 0;
     clearTimeout(this.#reload);
     const waitMs = RELOAD_WAITS_MS[this.#loadsBehind - 1];
-    if (waitMs === undefined) return;
+    if (!waitMs) return;
     this.#reload = setTimeout(() => this.#isWanted && this.load(), waitMs);
     // in Node, the timer must not keep the process alive
     (this.#reload as { unref?(): void }).unref?.();
@@ -118,6 +119,6 @@ export class ChannelState {
  * Their values will not arrive as messages. `read` is the reader's position.
  */
 export function isBehind(statePosition: string, read = '1~'): boolean {
-  const isLacking = (log: LogId, s: number): boolean => (parsePosition(statePosition).get(log) ?? 0) < s;
-  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && isLacking(log, s));
+  const state = parsePosition(statePosition);
+  return [...parsePosition(read)].some(([log, s]) => !isLostName(log) && (state.get(log) ?? 0) < s);
 }

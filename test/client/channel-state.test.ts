@@ -21,7 +21,10 @@ function numbered(n: number, fields: Partial<WireMessage>): WireMessage {
 async function subscribe() {
   const requests: { after: string; answer(page: Partial<History> | Promise<never>): void }[] = [];
   const history = (_: string, { after }: HistoryOptions) =>
-    new Promise((answer) => requests.push({ after: after!, answer }));
+    new Promise<Partial<History>>((answer) => requests.push({ after: after!, answer })).then((page) => ({
+      position: '1~',
+      ...page,
+    }));
   const reader = new ChannelReader('room', 'now');
   const core = { readers: new Map([['room', reader]]) };
   const ignore = (): boolean => true;
@@ -59,7 +62,8 @@ test("the state ends up as the owner's, however pages, messages, late messages a
     const read = (): void => {
       if (requests.length === 0) return;
       const rest = [...owner.values()].filter(({ version }) => version! > requests[0]!.after.slice('state-'.length));
-      page ??= { messages: rest.slice(0, 2), ...(rest.length > 2 && { more: true }) };
+      const position = [...owner.values()].at(-1)?.position ?? '1~';
+      page ??= { position, messages: rest.slice(0, 2), ...(rest.length > 2 && { more: true }) };
     };
     const answer = (): Promise<void> => {
       read();
@@ -141,6 +145,15 @@ test('a deletion from the backlog leaves a newer value with the same id alone', 
   await settle();
   channel.deliver({ ...message('room', 'd', `${L1}.2`), delete: true, data: 'x', time: 5 });
   t.deepEqual([...room.state.keys()], ['next', 'later']);
+});
+
+test('a late value that the state has already outranked stays away, even if the state no longer has that removal', async (t) => {
+  const { channel, room, requests } = await subscribe();
+  channel.deliver(numbered(1, { key: 'during', data: 1 }));
+  requests.shift()!.answer({ messages: [], position: `1~${L1}.2` });
+  await settle();
+  for (const [i, key] of ['after', 'new'].entries()) channel.deliver(numbered(2 + i, { key, data: 1 }));
+  t.deepEqual([...room.state.keys()], ['new']);
 });
 
 test('a value with a known id only changes the state, also after a gap', (t) => {

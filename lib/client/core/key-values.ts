@@ -1,6 +1,6 @@
 /** The value of each key of a channel. Of two messages with the same key the greater version wins, whichever arrives first. */
 import type { WireMessage } from '../../wire/client.js';
-import { entryOfPosition } from '../../wire/position.js';
+import { entryOfPosition, type Position, parsePosition } from '../../wire/position.js';
 import { CLIENT_LIMITS, remember } from './limits.js';
 import { isRemoval } from './reader.js';
 
@@ -10,27 +10,34 @@ export class KeyValues {
   readonly #newest = new Map<string, WireMessage>();
   /** The versions of recent removals, because an older value may still arrive. */
   readonly #removed = new Map<string, string>();
+  #loadedUpTo: Position = new Map();
 
   /** `values` is changed in place, so that the cost of a change does not depend on the number of keys. */
   constructor(values: Map<string, unknown>) {
     this.#values = values;
   }
 
-  /** Forgets all values, and applies these messages. */
-  reset(messages: readonly WireMessage[]): void {
+  /** Forgets all values, and takes those of a state whose first page has this position. */
+  reset(messages: readonly WireMessage[], position: string): void {
     for (const map of [this.#values, this.#newest, this.#removed]) map.clear();
-    for (const message of messages) this.apply(message);
+    for (const message of messages) this.#set(message);
+    this.#loadedUpTo = parsePosition(position);
   }
 
   /** Applies a stored message with a key, or the deletion of one message. Returns whether a value has changed. */
   apply(message: WireMessage): boolean {
-    if (message.delete) {
-      const deleted = [...this.#newest.values()].filter(
-        (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
-      );
-      for (const value of deleted) this.apply({ ...value, data: null });
-      return deleted.length > 0;
-    }
+    const { log, s } = entryOfPosition(message.position);
+    // the state knew this message, and may lack the removal that outranks it
+    if (s <= (this.#loadedUpTo.get(log) ?? 0)) return false;
+    if (!message.delete) return this.#set(message);
+    const deleted = [...this.#newest.values()].filter(
+      (value) => (value.repeats ?? value.id) === message.data && isBefore(value, message),
+    );
+    for (const value of deleted) this.#set({ ...value, data: null });
+    return deleted.length > 0;
+  }
+
+  #set(message: WireMessage): boolean {
     const { key, version } = message as { key: string; version: string };
     const known = this.#newest.get(key)?.version ?? this.#removed.get(key) ?? '';
     // `>=`, because deleting a message removes its value under the same version

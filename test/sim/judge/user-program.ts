@@ -154,7 +154,8 @@ export class UserProgram extends ConnectedProgram implements Program, ClientDoor
     this.#query('state', room.reading.channel, (page) => {
       room.loading = null;
       if (page === undefined) return this.#soon(() => this.#reload(room), RELOAD_MS);
-      room.values.reset([...page.messages, ...meanwhile]);
+      room.values.reset(page.messages, page.position);
+      for (const message of meanwhile) room.values.apply(message);
       const waitMs = isBehind(page.position, read) ? RELOAD_WAITS_MS[loadsBehind] : undefined;
       if (room.isOutdated) this.#reload(room);
       else if (waitMs !== undefined) this.#soon(() => this.#reload(room, loadsBehind + 1), waitMs);
