@@ -34,7 +34,7 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     665_111_555, 665_111_882, 84_000_265, 84_000_745, 85_000_699, 86_001_029, 87_001_786, 87_002_250, 87_004_469,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
-  for (const seed of [82_000_395, 82_000_454, 82_000_513])
+  for (const seed of [82_000_395, 82_000_454, 82_000_513, 88_002_796])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
 });
 

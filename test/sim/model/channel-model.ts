@@ -115,11 +115,18 @@ export class ChannelModel {
   /** The value may be known only to nodes that come back after the others have forgotten that its key was removed. */
   #mayBeForgotten(removal: Write, set: Write): boolean {
     if (set.kind !== 'set') return false;
-    // a newer value is forgotten with its own removal
-    const isRemovalOfKey = (later: Write): boolean =>
-      deletes(later, removal) || (later.kind === 'remove' && later.key === set.key);
-    if (removal.kind === 'set')
-      return this.mayFollow(removal, NEVER).some((later) => isRemovalOfKey(later) && this.#mayBeForgotten(later, set));
+    if (removal.kind === 'set') {
+      // a newer value is forgotten with the removal of its key, which may be the owner's own
+      const later = this.mayFollow(removal, NEVER);
+      const values = [removal, ...later.filter(({ kind, key }) => kind === 'set' && key === set.key)];
+      const removals = [
+        ...later.filter((w) => (w.kind === 'remove' && w.key === set.key) || values.some((value) => deletes(w, value))),
+        ...values
+          .filter((value) => this.#mayExpire(value, NEVER))
+          .map((value): Write => ({ ...value, kind: 'remove' })),
+      ];
+      return removals.some((other) => this.#mayBeForgotten(other, set));
+    }
     const { calledAt, returnedAt } = removal;
     // the first attempt of a set may be on a node that has failed with it
     const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
