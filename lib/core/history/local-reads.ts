@@ -134,8 +134,8 @@ export class LocalReads {
     if (search === 'blocking') return nothingYet;
     const removed = this.#skipRemoved(channel, slot, position);
     const hasKeys = this.#store.keys.of(name) !== undefined;
-    // keys outlive a channel that was forgotten, so a reader that may have missed one has to load the state again
-    const mayMissKeys = hasKeys && from.size > 0;
+    // a channel that was forgotten may have set or removed keys, so a reader that may have missed that has to load the state again
+    const mayMissKeys = (hasKeys || channel === undefined) && from.size > 0;
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
