@@ -166,3 +166,14 @@ test('a node that stalls before it has found its cluster refuses what has waited
   t.not(codeOf(cluster.set('key', 'stale', {}, newcomer)), 'ok');
   t.deepEqual(newcomer.warnings, []);
 });
+
+test('an edit that a cut-off owner may have stored is not refused for certain by the next one', (t) => {
+  const { cluster, owner, other } = withOwner();
+  cluster.isolate(owner);
+  const firstTriedAt = cluster.now;
+  cluster.run(5_000);
+  const codes = [firstTriedAt, cluster.now].map((at) =>
+    codeOf(cluster.send('edited', { replaces: 'lost', firstTriedAt: at }, other)),
+  );
+  t.deepEqual(codes, ['unknown', 'not-found']);
+});

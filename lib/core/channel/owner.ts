@@ -34,11 +34,6 @@ import { WaitingPublish } from './waiting-publish.js';
 
 const TOO_FEW_NODES = refusal('copies');
 const CHANNEL_ENDED = refusal('ended');
-const MAY_PRECEDE_END = refusal(
-  'unknown',
-  'the channel has ended, but its previous owner may have stored this message',
-);
-const MAY_BE_CLEARED = refusal('unknown', 'the message is refused now, but may have been stored before a clearing');
 const MESSAGE_DELETED = refusal('deleted');
 const CANNOT_END = refusal('bad-request', "a user's own channel cannot be ended");
 const OUT_OF_ORDER = refusal('order');
@@ -149,8 +144,7 @@ export class Owner {
     // only deletions, and the values that this node itself removes or repeats, may follow the end
     const mayFollowEnd = kind === 'deletion' || request.entry.version !== undefined;
     // checked before the numbers, because the first such refusal leaves a hole in them
-    if (channel?.hasEnded && !mayFollowEnd)
-      return this.#refuse(request, channel, this.#refusalOfEnded(request, channel));
+    if (channel?.hasEnded && !mayFollowEnd) return this.#refuse(request, channel, CHANNEL_ENDED);
     if (producer !== undefined && seq > producer.seq + 1) return request.done(OUT_OF_ORDER);
     const refused = seq > 0 && producer === undefined ? this.#refusalOfUnknownProducer(request, slot, now) : null;
     if (refused !== null) return request.done(refused);
@@ -166,10 +160,19 @@ export class Owner {
     );
   }
 
-  /** A refusal says that no attempt was stored. */
+  /** A refusal says that no attempt was stored. If that is not certain, and the channel may have been different then, it is `unknown`. */
   #refuse(request: EntryRequest, channel: Channel | undefined, result: AppendResult): void {
-    const isFinal = result !== SLOT_MOVED && channel !== undefined;
-    request.done(isFinal && this.#store.deduplicator.mayHideEarlierAttempt(channel, request) ? MAY_BE_CLEARED : result);
+    const dependsOnState = !result.ok && ['ended', 'not-found', 'forbidden', 'keys-full'].includes(result.code);
+    if (!dependsOnState || !this.#mayMissAttempt(request, channel)) return request.done(result);
+    request.done(refusal('unknown', `it is now refused with ${result.code}, but an earlier attempt may be stored`));
+  }
+
+  /** Whether an earlier attempt may be with a previous owner, and turn up when that returns, or may have been cleared. */
+  #mayMissAttempt(request: EntryRequest, channel: Channel | undefined): boolean {
+    const { firstTriedAt } = request;
+    if (channel !== undefined && this.#store.deduplicator.mayHideEarlierAttempt(channel, request)) return true;
+    const wasTriedBeforeEnd = channel?.hasEnded === true && this.#store.stampAt(firstTriedAt) <= channel.endStamp;
+    return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.away.length > 0);
   }
 
   /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
@@ -182,12 +185,6 @@ export class Owner {
     const done = (result: AppendResult): void => request.done(result.ok ? KEY_EXISTS : result);
     // it waits like a repeat of that value
     this.#answerDuplicate({ entry, firstTriedAt, done }, channel!, address, now);
-  }
-
-  /** A previous owner may have stored an earlier attempt before the end, or after retention had removed that. It may turn up later. */
-  #refusalOfEnded({ firstTriedAt }: EntryRequest, channel: Channel): AppendResult {
-    const mayHaveBeenOpen = this.#store.stampAt(firstTriedAt) <= channel.endStamp || this.#store.isOverLimit(channel);
-    return mayHaveBeenOpen && firstTriedAt < this.#slotsChangedAt ? MAY_PRECEDE_END : CHANNEL_ENDED;
   }
 
   /** Decides on a message whose number or id the channel has, or had. */
