@@ -12,6 +12,7 @@ import { encodeMembership } from '../wire/membership.js';
 import { decodeFrame } from '../wire/peer-frame.js';
 import { ROUTING_FROM } from '../wire/routing.js';
 import type { Question } from '../wire/surveys.js';
+import { TIMEOUTS } from '../wire/timeouts.js';
 import type { RevocationRequest, Revocations } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
 import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback } from './api.js';
@@ -218,7 +219,7 @@ export class Core {
     this.slices.setTime(now);
     this.#inbox.onPeerReset(peer, now);
     this.channels.onPeerUp(peer, generation, now, wire);
-    this.#parts.network.onLinkUp(peer, wire, now);
+    this.#parts.network.onLinkUp(peer, wire, now, now - this.channels.lease.lapsedAt < TIMEOUTS.routeMs);
     const member = this.membership.get(peer);
     const mayHaveRestarted = member?.state !== 'alive' || member.record.generation !== generation;
     this.#parts.revocationSpread.onLinkUp(peer, mayHaveRestarted);

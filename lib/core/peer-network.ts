@@ -85,12 +85,13 @@ export class PeerNetwork {
     return this.#parts.membership.get(peer)?.record.url;
   }
 
-  onLinkUp(peer: NodeId, wire: number, now: number): void {
+  /** `wasAway`: this node was lately out of touch, so the peer may have given up the frames that have waited for the link. */
+  onLinkUp(peer: NodeId, wire: number, now: number, wasAway = false): void {
     if (wire < WIRE_WITH_KEYS) this.#oldPeers.add(peer);
     else this.#oldPeers.delete(peer);
     this.#wires.set(peer, wire);
     this.#linked.add(peer);
-    this.#heard.set(peer, { at: now, resumedAt: Number.NEGATIVE_INFINITY });
+    this.#heard.set(peer, { at: now, resumedAt: wasAway ? now : Number.NEGATIVE_INFINITY });
     this.onFrame(peer);
     this.#greet(peer, now);
   }
