@@ -76,15 +76,22 @@ export function learnCensus(
 ): void {
   const slot = store.slot(part.slot);
   const missed = part.logs.filter(({ id, purgedUpTo }) => purgedUpTo > (slot.seenUpTo(id) ?? 0));
+  let hasLostValues = false;
   if (missed.length > 0) {
     const census = new Census(part, survivors, now);
     for (const channel of [...slot.channels]) removeFromChannel(store, channel, census, now);
-    for (const channel of store.keys.forgetWhere(slot.number, (value) => census.isGone(value)))
+    for (const channel of store.keys.forgetWhere(slot.number, (value) => census.isGone(value))) {
       store.onValuesGone(channel, now);
+      hasLostValues = true;
+    }
     slot.addCensus(from, census);
   }
-  for (const { id, purgedUpTo, forgottenStamp } of missed)
-    if (forgottenStamp === 0) (slot.findLog(id) ?? store.addLog(id, slot, null, now)).raisePurgedUpTo(purgedUpTo);
+  for (const { id, purgedUpTo } of missed.filter(({ forgottenStamp }) => forgottenStamp === 0)) {
+    const log = slot.findLog(id) ?? store.addLog(id, slot, null, now);
+    log.raisePurgedUpTo(purgedUpTo);
+    // the removals were in these entries, so readers that lack them need a gap, also when they come later
+    if (hasLostValues) log.raiseForgottenUpTo(purgedUpTo);
+  }
   // without all the values, this node would take those that are still to come for removed ones
   if (!part.followsAllValues) return;
   for (const { id, end, forgottenStamp } of missed) if (forgottenStamp > 0) slot.onForgotten(id, end, forgottenStamp);

@@ -64,6 +64,8 @@ export class ChannelStore {
   readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
+  /** Channels from which a census has removed values. Other nodes may have forgotten them, with entries that never came here. */
+  readonly withValuesGone = new WeakSet<Channel>();
   readonly #ports: StorePorts;
   /** The slots, in the order in which they were created. */
   readonly #slots: SlotState[] = [];
@@ -433,7 +435,10 @@ export class ChannelStore {
   onValuesGone(name: string, now: number): void {
     const slot = this.slot(this.#ports.slotOf(name));
     this.deletions.onDiscarded();
-    if (slot.isServed) this.#ports.onGap(this.channel(name) ?? this.addChannel(name, slot, now), now);
+    const channel = this.channel(name) ?? (slot.isServed ? this.addChannel(name, slot, now) : undefined);
+    if (channel === undefined) return;
+    this.withValuesGone.add(channel);
+    if (slot.isServed) this.#ports.onGap(channel, now);
   }
 
   // forgetting

@@ -35,7 +35,7 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     89_004_358, 90_003_199, 91_000_551,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
-  for (const seed of [82_000_395, 82_000_454, 82_000_513, 88_002_796])
+  for (const seed of [82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
 });
 
