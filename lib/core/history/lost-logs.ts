@@ -101,7 +101,8 @@ export class LostLogs {
         if (!this.#isSearchOver(id, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
           // what is here may be older than a deletion that the reader has got from the nodes that are away
-          searchOn((isRecent || this.#copies.mayLackEntries) && !this.#copies.hasLostOnlyHolder(slot));
+          const mayBeDeleted = mayBeOutdated && this.#copies.mayLackEntries;
+          searchOn((isRecent || mayBeDeleted) && !this.#copies.hasLostOnlyHolder(slot));
           continue;
         }
         reason = end < 0 ? 'unknown' : 'lost';
