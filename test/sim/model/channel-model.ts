@@ -7,6 +7,8 @@ import type { Timeline } from './timeline.js';
 
 /** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
 const LATE_MS = 12_000;
+/** docs/guarantees.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
+const STALL_MS = 4_000;
 /** Nodes that cannot reach each other order their writes by clocks that differ this much. */
 const SKEW_MS = 150;
 /** A bound key follows its holder, and a key expires, within this time. */
@@ -53,7 +55,11 @@ export class ChannelModel {
     for (const write of all) {
       // the other side of a split may store an attempt for which the caller has not waited, and cannot know that its id is used
       const isAbandoned = write.wasRepeated && timeline.isDivided(write.calledAt, write.returnedAt);
-      const at = write.returnedAt + (write.outcome === 'unknown' || isAbandoned ? LATE_MS : 0);
+      const outlastsStall = write.wasAbandoned && !timeline.hasOutageOf(STALL_MS, write.calledAt, write.returnedAt);
+      const at = Math.max(
+        write.returnedAt + (write.outcome === 'unknown' || isAbandoned ? LATE_MS : 0),
+        outlastsStall ? write.calledAt + STALL_MS : 0,
+      );
       this.#placedBy.set(write, at + (timeline.isDivided(write.calledAt, at + SKEW_MS) ? SKEW_MS : 0));
     }
     this.writes = all.filter((write) => this.mayBeStored(write));
