@@ -182,6 +182,11 @@ export class Copies {
     return this.#table?.members.some(({ id }) => id === this.self.id) ?? false;
   }
 
+  /** No other node could serve in this one's place, not even a failed one that it has forgotten. */
+  get isAlone(): boolean {
+    return this.isMember && !this.hasOtherMembers && this.#missing.size === 0;
+  }
+
   /** The members that are not live. */
   get away(): NodeId[] {
     return (this.#table?.members ?? []).filter(({ live }) => !live).map(({ id }) => id);

@@ -69,7 +69,7 @@ export class Lease {
   }
 
   #isSilentFor(ms: number, now: number): boolean {
-    return now - this.#confirmedAt >= ms && (this.#copies.hasOtherMembers || !this.#copies.isMember);
+    return now - this.#confirmedAt >= ms && !this.#copies.isAlone;
   }
 
   update(now: number): void {
