@@ -20,7 +20,7 @@ async function useRoutes({ cluster }: Testbed): Promise<void> {
   for (const route of ROUTES) {
     for (const { host, port } of cluster.endpoints) {
       const [response] = (await once(get(`http://${host}:${port}${route}`), 'response')) as [IncomingMessage];
-      if (response.statusCode! >= 400) throw new Error(`${route} answers ${response.statusCode}`);
+      if (response.statusCode !== 200) throw new Error(`${route} answers ${response.statusCode}`);
       await once(response.resume(), 'end');
     }
   }
