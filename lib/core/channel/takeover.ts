@@ -167,7 +167,7 @@ export class Takeover {
     return round;
   }
 
-  /** A node that was cut off may only take others for failed. If they are enough to hold entries alone, it waits to hear of them. */
+  /** A node that was cut off may wrongly consider others failed. If those could hold entries alone, it waits for the deadline. */
   #endIfAnswered(round: Round, now: number): void {
     const waitsForAbsent = this.#owner.isPaused && this.#copies.mayLackEntries;
     if (round.waitingFor.size === 0 && !waitsForAbsent) this.#endRound(round, now);

@@ -47,7 +47,7 @@ export class Feed {
   #state = IDLE;
   /** No integer at first, or V8 would rebuild all feeds at a join. */
   #interruptedAt = Number.NEGATIVE_INFINITY;
-  /** When the newest of the live readers subscribed that have never asked the owner. */
+  /** The latest `attachedAt` among live readers that have never read from the owner. */
   #newestAttachedAt = Number.NEGATIVE_INFINITY;
   /** The last other node that streamed to this feed, and how many entries it has sent in that stream. */
   #lastOwner: NodeId | null = null;

@@ -261,7 +261,7 @@ export class Roster {
     this.#onLeft(user);
   }
 
-  /** A node has said that the user is no longer there. */
+  /** One of the user's nodes no longer reports the user. */
   #onLeft(user: string): void {
     const isElsewhere = this.#users.get(user)!.reports.length > 0;
     this.#change(user);

@@ -12,7 +12,7 @@ export const PRESENCE_TIMES = {
   settleMs: 3_000,
   /** For this long after a node has stalled, failed or come back, a user whose connection ends is only missing, and has not left. */
   troubledMs: 5_000,
-  /** After a stall of this length, users without a connection get their time to come back anew. */
+  /** A stall this long restarts the grace period of disconnected users. */
   stallMs: 1_000,
   /** The first list waits at most this long for the nodes that were asked who reads the channel. */
   gatherMs: 300,
