@@ -177,3 +177,17 @@ test('an edit that a cut-off owner may have stored is not refused for certain by
   );
   t.deepEqual(codes, ['unknown', 'not-found']);
 });
+
+test('a node that was cut off while the cluster grew serves again only with the new table', (t) => {
+  const { cluster, owner, other } = withOwner();
+  const newcomer = cluster.start({ seeds: [other.index], channels: cluster.channels, slots: 16 });
+  cluster.runUntil(() => newcomer.core.placement.table.members.length === 3, 1_000);
+  cluster.isolate(owner);
+  cluster.run(8_000);
+  t.is(newcomer.core.state, 'serving');
+  t.false(owner.core.channels.lease.isHeld);
+  cluster.dropsFramesSilently = false;
+  cluster.heal();
+  cluster.runUntil(() => owner.core.channels.lease.isHeld, 60_000);
+  t.is(owner.core.placement.table.members.length, 4);
+});

@@ -200,7 +200,7 @@ export class Channels {
         return this.#receiver.onAsk(peer, m, hasSameTable, now);
       case 'inventory':
         this.#receiver.onHeld(peer, m.held, now);
-        this.lease.onAnswer(peer, m.request, now);
+        this.lease.onAnswer(peer, m.request, hasSameTable, now);
         return this.#takeover.onInventory(peer, m.request, m.held, now);
       default:
         m satisfies never;

@@ -9,6 +9,8 @@ import type { Peer } from './peer.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
 const RENEWALS = 6;
+/** A node that has answers, but not yet the table of its peers, asks this many times in the length of a lease. */
+const RETRIES = 30;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
 /** After a silence of this many leases, callers may have given up and sent their requests to another node. */
@@ -113,10 +115,15 @@ export class Lease {
   }
 
   /** The peer has answered an `ask`, which may be one of other parts of the core. */
-  onAnswer(peer: Peer, request: number, now: number): void {
+  onAnswer(peer: Peer, request: number, hasSameTable: boolean, now: number): void {
     const askedAt = this.#askedAt.get(request);
     if (askedAt === undefined) return;
     this.update(now);
+    // while this node was out of touch, nodes that it does not know yet may have got its slots
+    if (!this.isHeld && !hasSameTable) {
+      this.#renewAt = Math.min(this.#renewAt, now + this.#leaseMs / RETRIES);
+      return;
+    }
     this.#answered.set(peer, askedAt);
     const last = this.#latestWitnesses()[Math.max(1, this.#copies.witnessesNeeded) - 1];
     this.#confirm(last === undefined ? Number.NEGATIVE_INFINITY : this.#answeredAt(last), now);
