@@ -146,3 +146,16 @@ test('a user who leaves just after a node has joined does not get her keys back'
   cluster.run(3_000);
   t.deepEqual(cluster.state(), {});
 });
+
+test('a user whose connection ends while the owner cannot reach a node gets her keys back, because she may be there', (t) => {
+  const { cluster, owner, neighbour, session } = holding(3);
+  cluster.dropsFramesSilently = true;
+  session.onClosed(cluster.now);
+  join(cluster, neighbour);
+  cluster.run(1_800);
+  cluster.cut(owner, neighbour);
+  cluster.run(8_000);
+  cluster.rejoin();
+  cluster.run(5_000);
+  t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
+});

@@ -72,12 +72,16 @@ export class Rosters {
     return roster.presenceOf(user);
   }
 
-  /** A node is silent, or one has stalled, failed or come back within this time. One that refuses connections holds no client up. */
+  /**
+   * A node is silent or out of reach, or one has stalled, failed or come back within this time. One that refuses connections holds
+   * no client up.
+   */
   wasTroubledWithin(ms: number): boolean {
     const { channels, membership, network, slices } = this.#parts;
     const since = slices.now - ms;
     const mayHoldUp = ({ id, state }: Member): boolean =>
-      (state === 'suspect' || state === 'failed') && !network.isRefusing(id);
+      (state === 'suspect' || state === 'failed' || (state !== 'left' && network.isUnreachable(id))) &&
+      !network.isRefusing(id);
     return Math.max(channels.lease.lapsedAt, network.faultAt) > since || membership.members().some(mayHoldUp);
   }
 
