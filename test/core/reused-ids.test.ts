@@ -101,3 +101,17 @@ for (const isCleared of [true, false]) {
     );
   });
 }
+
+test('a node that is suspended soon after its start frees the ids of removed messages when it wakes', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { channels: { history: LIMITS.count } });
+  const node = cluster.nodes[0]!;
+  cluster.publish(node, 'room', 'first', 'id');
+  cluster.publish(node, 'room', 'other');
+  cluster.run(100);
+  cluster.now += 600_000;
+  cluster.run(100);
+  cluster.publish(node, 'room', 'second', 'id');
+  cluster.run(100);
+  t.deepEqual(listed(cluster, node), ['second']);
+});

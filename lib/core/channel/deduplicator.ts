@@ -45,8 +45,8 @@ export class Deduplicator {
   readonly #idTtlMs: number;
   readonly #ids = new KnownIds();
   readonly #removedIds = new RemovedIdsBySlot();
-  /** When removed ids were last forgotten. */
-  #idsForgottenAt = 0;
+  /** When removed ids were last forgotten; undefined before the first `tick`. */
+  #idsForgottenAt: number | undefined;
   #producers = 0;
   /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
   #forgottenSeenAt = Number.NEGATIVE_INFINITY;
@@ -357,10 +357,10 @@ export class Deduplicator {
 
   /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
   tick(now: number): void {
-    if (now - this.#idsForgottenAt < this.#idTtlMs) return;
-    // if this node was suspended, the latest ids are too old as well
-    const periods = this.#idsForgottenAt > 0 && now - this.#idsForgottenAt >= 2 * this.#idTtlMs ? 2 : 1;
-    this.#idsForgottenAt = now;
+    this.#idsForgottenAt ??= now;
+    // two if this node was suspended, because the latest ids are then too old as well
+    const periods = Math.min(2, Math.floor((now - this.#idsForgottenAt) / this.#idTtlMs));
+    if (periods > 0) this.#idsForgottenAt = now;
     for (let i = 0; i < periods; i++) {
       this.#ids.forgetEarlier();
       this.#removedIds.forgetEarlier();
