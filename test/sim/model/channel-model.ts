@@ -150,7 +150,12 @@ export class ChannelModel {
     // after a fault, it hides the value of a user who is missing, and shows it again when the user is back
     const hidden = this.#timeline.isCalm(-NEVER, at) ? [] : expiring.filter(({ isBound }) => isBound);
     const entries = [...later, ...expiring, ...disputed, ...hidden, ...hidden];
-    const bytes = entries.reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
+    // two owners may have stored a retry. History hides the second entry, but it takes its bytes
+    const retried = later.filter(
+      ({ calledAt, returnedAt }) =>
+        returnedAt - calledAt > FIRST_TRY_MS && !this.#timeline.isCalm(calledAt, returnedAt),
+    );
+    const bytes = [...entries, ...retried].reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;
     return entries.length <= limits.messages && bytes <= limits.bytes && at - write.calledAt < limits.ageMs - 1_000;
   }

@@ -306,8 +306,10 @@ class Judge {
       if (this.#isDivided(write) && channel.writes.some(isOfDeleted)) continue;
       // the library drops an edit that arrives after a newer one
       if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
+      // the gap of a pattern has its place where the nodes have noticed that too many were away
+      const orderedUntil = (other: Write) => (reading.by === undefined ? other.returnedAt : cameAt.get(other)!);
       const later = [...received.keys()].find(
-        (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, other.returnedAt),
+        (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, orderedUntil(other)),
       );
       const gapIsDueBy = later === undefined || received.has(write) ? NEVER : cameAt.get(later)!;
       if (gaps.some((at) => at >= write.calledAt && at <= gapIsDueBy)) continue;
