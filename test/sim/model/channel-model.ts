@@ -112,6 +112,12 @@ export class ChannelModel {
     return this.mayBeStored(claim) && this.mayBeCleared(claim, claim.returnedAt) && at < claim.returnedAt;
   }
 
+  /** A refused claim may be with a node that comes back after the others have forgotten the value that has beaten it. */
+  mayOutlastRival(claim: Write): boolean {
+    const rivals = this.writes.filter((other) => other !== claim && other.kind === 'set' && other.key === claim.key);
+    return rivals.some((rival) => this.#mayBeForgotten(rival, claim));
+  }
+
   /** The edit or the change of its key that has surely replaced the write by this time. */
   replacementOf(write: Write, at: number): Write | undefined {
     const replaces = (other: Write) => (write.key === undefined ? edits(other, write) : other.key === write.key);

@@ -224,7 +224,8 @@ class Judge {
       // an attempt for which the caller has not waited may come after the key is free again
       const isFreedBy = ({ kind }: Write): boolean => kind === 'delete' || kind === 'clear' || kind === 'remove';
       const mayWinLate = set.wasAbandoned === true && channel.mayFollow(set, returnedAt).some(isFreedBy);
-      if (set.outcome === 'exists' && !mayHaveWon && !mayWinLate) report('refused-is-not-stored', 'has', set);
+      const mayBeShown = mayHaveWon || mayWinLate || channel.mayOutlastRival(set);
+      if (set.outcome === 'exists' && !mayBeShown) report('refused-is-not-stored', 'has', set);
       else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
       else if (channel.hasExpired(set, calledAt)) report('key-expires', 'still has', set);
