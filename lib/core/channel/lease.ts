@@ -103,7 +103,7 @@ export class Lease {
     if (needed === 0) return this.#confirm(now, now);
     const request = this.#copies.nextRequest();
     this.#askedAt.set(request, now);
-    if (this.#askedAt.size > RENEWALS) this.#askedAt.delete(this.#askedAt.keys().next().value!);
+    for (const [earlier, askedAt] of this.#askedAt) if (now - askedAt >= this.#leaseMs) this.#askedAt.delete(earlier);
     const isOverdue = now - this.#confirmedAt > 1.5 * intervalMs;
     const linked = this.#latestWitnesses();
     // other spare peers each time, because the first ones may be out of reach together
