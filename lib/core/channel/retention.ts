@@ -108,7 +108,7 @@ export class Retention {
     const { publisherTtlMs, emptyChannelTtlMs, historyBytesPerNode } = store.options;
     if (now >= this.#keepsProducersUntil) store.deduplicator.expireProducers(channel, now - publisherTtlMs);
     if (channel.length > 0 || channel.producers.size > 0) return;
-    const idleMs = now - channel.lastEntryAt;
+    const idleMs = now - Math.max(channel.lastEntryAt, store.valuesGoneAt.get(channel) ?? -Infinity);
     // a reader that has been away since before the first value needs a gap, to load the state again
     const hasValues = (store.keys.of(channel.name)?.count ?? 0) > 0;
     if (idleMs >= emptyChannelTtlMs && !hasValues) store.forgetChannel(channel);

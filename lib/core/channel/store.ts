@@ -64,8 +64,8 @@ export class ChannelStore {
   readonly closed: ClosedStamps;
   /** Slots that have received a kept entry from a log that this node does not know, each with the time of the last such entry. */
   readonly withUnknownLogs = new Map<SlotState, number>();
-  /** Channels from which a census has removed values. Other nodes may have forgotten them, with entries that never came here. */
-  readonly withValuesGone = new WeakSet<Channel>();
+  /** When a census last removed values of a channel. Other nodes may have forgotten it, with entries that never came here. */
+  readonly valuesGoneAt = new WeakMap<Channel, number>();
   readonly #ports: StorePorts;
   /** The slots, in the order in which they were created. */
   readonly #slots: SlotState[] = [];
@@ -437,7 +437,7 @@ export class ChannelStore {
     this.deletions.onDiscarded();
     const channel = this.channel(name) ?? (slot.isServed ? this.addChannel(name, slot, now) : undefined);
     if (channel === undefined) return;
-    this.withValuesGone.add(channel);
+    this.valuesGoneAt.set(channel, now);
     if (slot.isServed) this.#ports.onGap(channel, now);
   }
 

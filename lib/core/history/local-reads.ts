@@ -135,7 +135,7 @@ export class LocalReads {
     const removed = this.#skipRemoved(channel, slot, position);
     const hasKeys = this.#store.keys.of(name) !== undefined;
     // a channel that was forgotten may have set or removed keys, so a reader that may have missed that has to load the state again
-    const mayMissKeys = (hasKeys || channel === undefined || this.#store.withValuesGone.has(channel)) && from.size > 0;
+    const mayMissKeys = (hasKeys || channel === undefined || this.#store.valuesGoneAt.has(channel)) && from.size > 0;
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
@@ -219,7 +219,7 @@ export class LocalReads {
     const logs = this.#store.findSlot(slot)?.logs ?? [];
     const named = logs.filter(({ id }) => position.has(id));
     // the channel still has a part of a log that the reader names, so it was not evicted after the reader's last read
-    const wasKept = channel !== undefined && !this.#store.withValuesGone.has(channel);
+    const wasKept = channel !== undefined && !this.#store.valuesGoneAt.has(channel);
     if (wasKept && named.some((log) => channel.findPart(log) !== undefined)) return false;
     const { size } = position;
     // logs that had ended before the reader's newest one began cannot hold anything new for it
