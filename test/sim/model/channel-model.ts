@@ -6,7 +6,7 @@ import { type ChannelLimits, NEVER, type ReaderRecord, type Write } from './hist
 import type { Timeline } from './timeline.js';
 
 /** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
-const LATE_MS = 12_000;
+export const LATE_MS = 12_000;
 /** docs/guarantees.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
 const STALL_MS = 4_000;
 /** Nodes that cannot reach each other order their writes by clocks that differ this much. */
@@ -96,7 +96,7 @@ export class ChannelModel {
 
   /** The deletion or clearing that has surely removed the write by this time. */
   deletionOf(write: Write, at: number): Write | undefined {
-    return this.follow(write, at).find((other) => deletes(other, write) && !this.#mayBeForgotten(other, write));
+    return this.follow(write, at).find((other) => deletes(other, write) && !this.#mayBeForgotten(other, write, at));
   }
 
   mayBeDeleted(write: Write, at: number): boolean {
@@ -113,20 +113,21 @@ export class ChannelModel {
   }
 
   /** A refused claim may be with a node that comes back after the others have forgotten the value that has beaten it. */
-  mayOutlastRival(claim: Write): boolean {
-    const rivals = this.writes.filter((other) => other !== claim && other.kind === 'set' && other.key === claim.key);
-    return rivals.some((rival) => this.#mayBeForgotten(rival, claim));
+  mayOutlastRival(claim: Write, at: number): boolean {
+    const isRival = ({ kind, key, calledAt }: Write) =>
+      kind === 'set' && key === claim.key && calledAt <= claim.returnedAt;
+    return this.writes.some((other) => other !== claim && isRival(other) && this.#mayBeForgotten(other, claim, at));
   }
 
   /** The edit or the change of its key that has surely replaced the write by this time. */
   replacementOf(write: Write, at: number): Write | undefined {
     const replaces = (other: Write) => (write.key === undefined ? edits(other, write) : other.key === write.key);
-    return this.follow(write, at).find((other) => replaces(other) && !this.#mayBeForgotten(other, write));
+    return this.follow(write, at).find((other) => replaces(other) && !this.#mayBeForgotten(other, write, at));
   }
 
-  /** The value may be known only to nodes that come back after the others have forgotten that its key was removed. */
-  #mayBeForgotten(removal: Write, set: Write): boolean {
-    if (set.kind !== 'set') return false;
+  /** The value may be known only to nodes that come back by this time, after the others have forgotten that its key was removed. */
+  #mayBeForgotten(removal: Write, set: Write, at: number): boolean {
+    if (set.kind !== 'set' || at - set.calledAt < CHANNEL_KEPT_MS) return false;
     if (removal.kind === 'set') {
       // a newer value is forgotten with the removal of its key, which may be the owner's own
       const later = this.mayFollow(removal, NEVER);
@@ -137,14 +138,15 @@ export class ChannelModel {
           .filter((value) => this.#mayExpire(value, NEVER))
           .map((value): Write => ({ ...value, kind: 'remove' })),
       ];
-      return removals.some((other) => this.#mayBeForgotten(other, set));
+      return removals.some((other) => this.#mayBeForgotten(other, set, at));
     }
     const { calledAt, returnedAt } = removal;
     // the first attempt of a set may be on a node that has failed with it
     const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
     const mayBeUnseen = mayHaveGhost || this.#timeline.isDivided(calledAt, returnedAt);
     const rememberedMs = removal.kind === 'clear' ? CHANNEL_KEPT_MS : TOMBSTONE_MS;
-    return mayBeUnseen && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);
+    const isOver = at - set.calledAt >= rememberedMs;
+    return mayBeUnseen && isOver && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);
   }
 
   /** Retention cannot have removed the write by this time. */
@@ -159,7 +161,7 @@ export class ChannelModel {
     // two owners may have stored a retry. History hides the second entry, but it takes its bytes
     const retried = later.filter(
       ({ calledAt, returnedAt }) =>
-        returnedAt - calledAt > FIRST_TRY_MS && !this.#timeline.isCalm(calledAt, returnedAt),
+        returnedAt - calledAt > FIRST_TRY_MS && !this.#timeline.isSteady(calledAt, returnedAt),
     );
     const bytes = [...entries, ...retried].reduce((sum, entry) => sum + entry.bytes + ENTRY_BYTES, 0);
     const limits = this.#limits;

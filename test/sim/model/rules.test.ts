@@ -12,6 +12,7 @@ import {
 import { judge, RULES, type Rule } from './rules.js';
 
 const MEMORY_BYTES = 1_000_000;
+const DAY = 86_400;
 
 class Story {
   readonly history = new UserHistory();
@@ -93,6 +94,11 @@ const cleared = () => one().write(2, 'clear', 'c');
 const repeated = (user = 'ann') => one().write(3, 'publish', 'y', { id: 'x', user });
 const bound = () => story().set(1, 'x', { isBound: true });
 const raced = () => story().set(1, 'x', { ifAbsent: true }).set(1, 'y', { ifAbsent: true });
+const removedInOutage = () =>
+  story()
+    .set(1, 'x')
+    .write(20, 'remove', 'r', { key: 'key' })
+    .away(1, 8 * DAY, 'a');
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -243,6 +249,26 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'key-expires',
     story().keeps({ keyAgeMs: 5_000 }).set(1, 'x').read(20, 'state', 'x'),
     story().keeps({ keyAgeMs: 5_000 }).set(1, 'x').read(20, 'state'),
+  ],
+  [
+    'a reader gets a message again after a gap, unless both sides of a split may have stored it',
+    'delivered-once',
+    one().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'a'),
+    one().reader(NEVER, 'x', 'gap', 'x').away(0, 5, 'ab'),
+  ],
+  ['a reader gets a message twice in a split', 'delivered-once', one().reader(NEVER, 'x', 'x').away(0, 5, 'ab')],
+  [
+    'a reader skips a message while a node begins a long absence',
+    'no-silent-hole',
+    two()
+      .reader(NEVER, 'y')
+      .away(0, 8 * DAY, 'a'),
+  ],
+  [
+    'a removed key is back before a node has been away for a week',
+    'newest-value',
+    removedInOutage().read(30, 'state', 'x'),
+    removedInOutage().read(9 * DAY, 'state', 'x'),
   ],
   ['a reader gets a message twice', 'delivered-once', one().reader(NEVER, 'x', 'x'), one().reader(NEVER, 'x')],
   [

@@ -1,5 +1,5 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, messageIdOf, RETURN_MS } from './channel-model.js';
+import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, RETURN_MS } from './channel-model.js';
 import {
   describeRead,
   describeWrite,
@@ -222,9 +222,11 @@ class Judge {
       const replacement = channel.replacementOf(set, calledAt);
       const mayHaveWon = channel.mayHaveWonFirst(set, calledAt);
       // an attempt for which the caller has not waited may come after the key is free again
-      const isFreedBy = ({ kind }: Write): boolean => kind === 'delete' || kind === 'clear' || kind === 'remove';
-      const mayWinLate = set.wasAbandoned === true && channel.mayFollow(set, returnedAt).some(isFreedBy);
-      const mayBeShown = mayHaveWon || mayWinLate || channel.mayOutlastRival(set);
+      const isFreedBy = ({ kind, key }: Write): boolean =>
+        kind === 'delete' || kind === 'clear' || (kind === 'remove' && key === set.key);
+      const lateUntil = Math.min(returnedAt, set.returnedAt + LATE_MS);
+      const mayWinLate = set.wasAbandoned === true && channel.mayFollow(set, lateUntil).some(isFreedBy);
+      const mayBeShown = mayHaveWon || mayWinLate || channel.mayOutlastRival(set, returnedAt);
       if (set.outcome === 'exists' && !mayBeShown) report('refused-is-not-stored', 'has', set);
       else if (replacement !== undefined) report('newest-value', 'has', set, replacement);
       else if (channel.isUnbound(set, calledAt)) report('bound-key-goes', 'has, though its holder has left,', set);
@@ -283,7 +285,7 @@ class Judge {
             received.get(write) === event.id &&
             !isNew &&
             write.kind !== 'edit' &&
-            !this.#mayRepeat(reading, write, event.at)
+            !this.#mayRepeat(reading, write, event.at, (gaps.at(-1) ?? -NEVER) >= cameAt.get(write)!)
           )
             this.#report('delivered-once', event.at, `${where} got twice`, write);
           if (event.user !== undefined && event.user !== write.user)
@@ -298,7 +300,6 @@ class Judge {
     for (const write of channel.stored) {
       const isDue = ['publish', 'set', 'edit'].includes(write.kind) && write.calledAt > reading.subscribedAt;
       if (!isDue || screen.has(write) || channel.mayBeDeleted(write, NEVER)) continue;
-      if (this.#mayBeForgottenUnread(write)) continue;
       // both sides of a split have stored its id, and a reader gets each id once
       const removals = channel.writes.filter((other) => other !== write && other.kind === 'remove');
       if ([...screen.keys(), ...removals].some((other) => hasSameId(other, write) && this.#isDivided(other))) continue;
@@ -308,10 +309,15 @@ class Judge {
       // the library drops an edit that arrives after a newer one
       if (write.kind === 'edit' && channel.mayFollow(write, NEVER).some((other) => edits(other, write))) continue;
       // the gap of a pattern has its place where the nodes have noticed that too many were away
-      const orderedUntil = (other: Write) => (reading.by === undefined ? other.returnedAt : cameAt.get(other)!);
+      const mayPrecedeGap = (at: number) => reading.by !== undefined && this.#timeline.isDivided(at, at);
       const later = [...received.keys()].find(
-        (other) => channel.isBefore(write, other) && !this.#timeline.isDivided(write.calledAt, orderedUntil(other)),
+        (other) =>
+          channel.isBefore(write, other) &&
+          !this.#timeline.isDivided(write.calledAt, other.returnedAt) &&
+          !mayPrecedeGap(cameAt.get(other)!),
       );
+      const isPassedSoon = later !== undefined && cameAt.get(later)! < write.calledAt + CHANNEL_KEPT_MS;
+      if (!isPassedSoon && this.#mayBeForgottenUnread(write)) continue;
       const gapIsDueBy = later === undefined || received.has(write) ? NEVER : cameAt.get(later)!;
       if (gaps.some((at) => at >= write.calledAt && at <= gapIsDueBy)) continue;
       const why = received.has(write) ? 'was told to delete' : 'got no gap, and not';
@@ -338,10 +344,13 @@ class Judge {
     if (later !== undefined) this.#report('in-order', at, `${where} got late`, write, later);
   }
 
-  /** A group repeats messages after any fault, and a pattern after a split, whose sides have each had their own readers. */
-  #mayRepeat({ by }: ReaderRecord, { calledAt }: Write, at: number): boolean {
-    if (by === 'group') return !this.#timeline.isCalm(calledAt, at);
-    return by === 'pattern' && this.#timeline.isDivided(calledAt, at);
+  /**
+   * A group repeats messages after any fault, and a pattern after a split, whose sides have each had their own readers. A subscriber
+   * only repeats what both sides have stored, after a gap: that may hide a clearing, which would have freed the id.
+   */
+  #mayRepeat({ by }: ReaderRecord, write: Write, at: number, isAfterGap: boolean): boolean {
+    if (by === 'group') return !this.#timeline.isCalm(write.calledAt, at);
+    return by === 'pattern' ? this.#timeline.isDivided(write.calledAt, at) : isAfterGap && this.#isDivided(write);
   }
 
   #isListed(channel: ChannelModel, write: Write, at: number): boolean {
