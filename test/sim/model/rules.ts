@@ -340,6 +340,8 @@ class Judge {
   /** A reader of a pattern, or a group, gets a message for the first time at `at`, having got those in `before`. */
   #checkOrder(channel: ChannelModel, where: string, write: Write, before: Iterable<Write>, at: number): void {
     if (!channel.stored.includes(write) || this.#timeline.isDivided(write.calledAt, at)) return;
+    // an owner publishes an edit again if two owners have stored it
+    if (write.kind === 'edit' && !this.#timeline.isCalm(write.calledAt, write.returnedAt)) return;
     const later = [...before].find((other) => channel.isBefore(write, other));
     if (later !== undefined) this.#report('in-order', at, `${where} got late`, write, later);
   }
