@@ -264,8 +264,14 @@ export class ChannelStore {
    * channel's state, its readers get a gap, which makes them load the state again.
    */
   addKept(entry: EntryReader, now: number): void {
+    // the journal gets it as it has come, although it may be deleted here
+    if (!this.#tryToKeep(entry, now)) this.deletions.onDiscarded();
+  }
+
+  /** Returns whether it is now the newest entry of its key, with its data. */
+  #tryToKeep(entry: EntryReader, now: number): boolean {
     const slot = this.slot(entry.slot);
-    if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return;
+    if (keptNameOf(entry) === undefined || slot.hasCensusThat((census) => census.isGone(entry))) return false;
     const channel = this.#channelOf(slot, entry, now);
     // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
     if (!slot.hasSeen(entry)) this.removeUpTo(channel, entry.stamp, now);
@@ -274,12 +280,14 @@ export class ChannelStore {
     if (slot.seenUpTo(entry.log) === undefined) this.withUnknownLogs.set(slot, now);
     this.#addedBytes += entry.length;
     this.#oldestReceivedTime = Math.min(this.#oldestReceivedTime, entry.time);
-    if (channel.isCleared(entry)) return;
+    if (channel.isCleared(entry)) return false;
     const valuesBefore = this.keys.count;
-    const isNewValue = this.keys.onOlder(entry, this.deletions.isDeletedById(channel, entry), now);
+    const isDeleted = this.deletions.isDeletedById(channel, entry);
+    const isNewValue = this.keys.onOlder(entry, isDeleted, now);
     if (entry.isDeletion) this.deletions.eraseNamed(channel, idToDelete(entry)!);
     const hasChanged = isNewValue || this.keys.count < valuesBefore;
     if (hasChanged && channel.slot.isServed) this.#ports.onGap(channel, now);
+    return isNewValue && !isDeleted;
   }
 
   /** Whether a kept value from a peer is no news: this node has had it, and either still holds it in its channel or knows it is gone. */
