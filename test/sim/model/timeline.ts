@@ -6,6 +6,9 @@ interface Period {
   readonly to: number;
 }
 
+/** A node that was down spends the end of its outage joining, so tables change then. */
+const REJOIN_MS = 1_000;
+
 export class Timeline {
   readonly #outages: readonly Outage[];
   readonly #settings: Settings;
@@ -42,7 +45,8 @@ export class Timeline {
   isSteady(from: number, to: number): boolean {
     const { acks, nodes, noticeMs } = this.#settings;
     const current = this.#outages.filter((outage) => overlaps(outage, from - noticeMs, to));
-    const isKnown = (outage: Outage) => outage.kind === 'down' && outage.from < from - noticeMs && outage.to > to;
+    const isKnown = (outage: Outage) =>
+      outage.kind === 'down' && outage.from < from - noticeMs && outage.to - REJOIN_MS > to;
     return current.every(isKnown) && nodes - current.length >= acks && !this.isDivided(from, to);
   }
 
