@@ -234,13 +234,18 @@ export class Deduplicator {
 
   // entries that other nodes have removed
 
-  /** An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate. */
-  onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
+  /**
+   * An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate, whose
+   * address is returned.
+   */
+  onEntryLate(channel: Channel, entry: EntryReader, now: number): number | undefined {
     const { user, publisher, seq, explicitId } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
-    if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return;
+    if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return undefined;
     const duplicate = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
-    if (duplicate !== undefined && !this.#isIdUsedAgain(entry, duplicate, 0)) this.#hide(channel, duplicate);
+    if (duplicate === undefined || this.#isIdUsedAgain(entry, duplicate, 0)) return undefined;
+    this.#hide(channel, duplicate);
+    return duplicate;
   }
 
   /** Retention removed messages of these producers, here or on another node. Call `hideDuplicatesOfRemoved` afterwards. */

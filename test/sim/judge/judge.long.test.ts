@@ -36,7 +36,9 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     97_005_349, 99_000_522, 99_002_605, 100_003_381,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
-  for (const seed of [82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100, 96_001_508, 96_003_148, 97_005_932])
+  for (const seed of [
+    82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100, 96_001_508, 96_003_148, 97_005_932, 101_000_076,
+  ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
 });
 
