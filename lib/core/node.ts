@@ -254,7 +254,7 @@ export class Core {
     this.slices.setTime(now);
     try {
       const frame = decodeFrame(bytes);
-      this.#parts.network.onHeard(peer, now);
+      this.#parts.network.onHeard(peer, now, this.channels.lease.lapsedAt);
       const hasSameTable = frame.iteration === this.placement.table.iteration;
       for (const message of frame.messages) this.#inbox.onMessage(peer, message, hasSameTable, now);
       this.membership.onDigest(peer, frame.viewDigest, now);

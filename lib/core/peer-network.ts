@@ -121,11 +121,11 @@ export class PeerNetwork {
     else this.#oldPeers.delete(peer);
   }
 
-  /** Call it before the frame is handled. */
-  onHeard(peer: NodeId, now: number): void {
+  /** Call it before the frame is handled. `lapsedAt`: when this node was last out of touch; links come back one by one after that. */
+  onHeard(peer: NodeId, now: number, lapsedAt: number): void {
     const heard = this.#heard.get(peer);
     if (heard === undefined) return;
-    if (now - heard.at >= this.#silenceMs) heard.resumedAt = now;
+    if (now - heard.at >= this.#silenceMs || heard.at <= lapsedAt) heard.resumedAt = now;
     heard.at = now;
   }
 
