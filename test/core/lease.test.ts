@@ -71,6 +71,18 @@ test('a claim that a cut-off owner could not commit loses against the one that i
   t.is(cluster.state()['lock'], 'bob');
 });
 
+test('such a claim also stays beaten if the winner turns out to have the id of an earlier message', (t) => {
+  const { cluster, owner, other } = withOwner();
+  cluster.isolate(owner);
+  cluster.publish(owner, 'room', 'earlier', 'id');
+  cluster.publish(owner, 'room', 'ann', 'claim', undefined, { key: 'lock', ifAbsent: true });
+  cluster.run(10_000);
+  t.is(codeOf(cluster.set('lock', 'bob', { ifAbsent: true, explicitId: 'id' }, other)), 'ok');
+  cluster.rejoin();
+  cluster.run(2_000);
+  t.is(cluster.state()['lock'], 'bob');
+});
+
 test('a numbered claim that retention has removed is not confirmed to a retry if another has the key', (t) => {
   const cluster = new KeyedCluster(3, { history: { messages: 1, bytes: 5_000, ageMs: 3_600_000 } });
   cluster.run(100);

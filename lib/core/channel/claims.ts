@@ -2,9 +2,12 @@
  * A claim is a publish with `ifAbsent`. An owner that is cut off or dies may append a claim that it cannot commit, and the next
  * owner then gives the key to another publisher. If the first claim turns up later, it is beaten.
  */
+import type { Entry } from '../../wire/entry.js';
 import type { Channel } from './channel.js';
 import type { Entries } from './entries.js';
 import type { KeyStore } from './key-store.js';
+import { isShown } from './keys.js';
+import { entryOfValue, type ValueStore } from './values.js';
 
 /** Whether the entry at `address` is a claim that did not get its key. */
 export function isBeatenClaim(entries: Entries, keys: KeyStore, channel: Channel, address: number): boolean {
@@ -20,4 +23,15 @@ export function isBeatenClaim(entries: Entries, keys: KeyStore, channel: Channel
     return next.tagged!.ifAbsent === true && !next.isOfLog(log.id);
   }
   return false;
+}
+
+/**
+ * The key's value if that is a claim. A later claim of another owner takes the key from it even if that one is a duplicate, because
+ * its publisher was told that it has won, and the other may have been refused.
+ */
+export function claimedValueOf(store: ValueStore, channel: string, key: string): Entry | undefined {
+  const keys = store.keys.of(channel);
+  const newest = keys?.newestOf(key);
+  const value = isShown(newest) ? entryOfValue(store, keys!, newest!) : undefined;
+  return value?.tagged?.ifAbsent ? value.toEntry(value.log, channel, '') : undefined;
 }

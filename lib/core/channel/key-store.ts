@@ -159,12 +159,15 @@ export class KeyStore {
 
   // events of a channel's entries; callers leave out the entries that a clearing has deleted
 
-  /** An entry with tagged fields was added to its channel. `isDisputed`: another owner has stored its message too. */
-  onAdded(entry: EntryReader, isDisputed: boolean, now: number): void {
+  /**
+   * An entry with tagged fields was added to its channel. `isDisputed`: another owner has stored its message too. `isRival`: it sets
+   * its key even if it is a duplicate (claims.ts).
+   */
+  onAdded(entry: EntryReader, isDisputed: boolean, now: number, isRival = false): void {
     this.#wasUsed = true;
     if (isDisputed) this.#dispute(entry, now);
     else if (this.disputes.size > 0 && this.#dropsDispute(entry)) this.disputes.delete(subjectOf(entry));
-    const key = this.#keyOf(entry);
+    const key = isRival ? entry.tagged!.key : this.#keyOf(entry);
     if (key !== undefined) this.#record(key, entry);
   }
 

@@ -7,6 +7,7 @@ import { messageIdOf, type NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../wire/entry-head.js';
 import { COST } from '../slices.js';
+import { claimedValueOf } from './claims.js';
 import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
 import type { Dispute } from './key-store.js';
@@ -112,7 +113,8 @@ export class KeyUpkeep {
       return;
     }
     // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
-    const right = value ?? findValues(store, channel, new Set([key]))[0];
+    const [found] = findValues(store, channel, new Set([key]));
+    const right = value ?? (found?.ifAbsent ? claimedValueOf(store, channel, key) : undefined) ?? found;
     const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
     const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
     this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest?.version)) });

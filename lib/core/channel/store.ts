@@ -15,7 +15,7 @@ import { EvictedNames } from '../memory/evicted-names.js';
 import { UserBytes } from '../memory/user-bytes.js';
 import { Channel } from './channel.js';
 import type { ChannelPart } from './channel-part.js';
-import { isBeatenClaim } from './claims.js';
+import { claimedValueOf, isBeatenClaim } from './claims.js';
 import { ClosedStamps } from './closed-stamps.js';
 import { Deduplicator, type OtherEntry } from './deduplicator.js';
 import { Deletions } from './deletions.js';
@@ -332,7 +332,10 @@ export class ChannelStore {
     this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
     const isDisputed = this.#isDisputed(log, known);
-    if (entry.hasTags && !channel.isCleared(entry)) this.keys.onAdded(this.entries.at(address), isDisputed, now);
+    if (entry.hasTags && !channel.isCleared(entry)) {
+      const isRival = isDisputed && entry.tagged!.ifAbsent && claimedValueOf(this, channel.name, entry.tagged!.key!);
+      this.keys.onAdded(this.entries.at(address), isDisputed, now, Boolean(isRival));
+    }
     if (typeof known === 'number') this.#disputeOther(channel, known, isDisputed, now);
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);

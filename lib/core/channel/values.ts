@@ -2,11 +2,20 @@
 import type { Entry } from '../../wire/entry.js';
 import type { EntryReader } from '../../wire/entry-reader.js';
 import { InvariantBroken } from '../errors.js';
+import type { Channel } from './channel.js';
+import type { Entries } from './entries.js';
+import type { KeyStore } from './key-store.js';
 import type { Keys, Newest } from './keys.js';
-import type { ChannelStore } from './store.js';
+
+/** The parts of a `ChannelStore` that hold values. */
+export interface ValueStore {
+  readonly entries: Entries;
+  readonly keys: KeyStore;
+  channel(name: string): Channel | undefined;
+}
 
 /** The address of a key's newest entry; undefined if that entry is kept. */
-export function addressOfValue(store: ChannelStore, keys: Keys, { key, version, stamp }: Newest): number | undefined {
+export function addressOfValue(store: ValueStore, keys: Keys, { key, version, stamp }: Newest): number | undefined {
   if (keys.kept.get(key)?.version === version) return undefined;
   for (const address of store.entries.between(store.channel(keys.channel)!, stamp, stamp))
     if (store.entries.at(address).version === version) return address;
@@ -14,7 +23,7 @@ export function addressOfValue(store: ChannelStore, keys: Keys, { key, version, 
 }
 
 /** A key's newest entry; valid until the next entry is read. */
-export function entryOfValue(store: ChannelStore, keys: Keys, newest: Newest): EntryReader {
+export function entryOfValue(store: ValueStore, keys: Keys, newest: Newest): EntryReader {
   const address = addressOfValue(store, keys, newest);
   return address === undefined ? store.keys.read(keys.kept.get(newest.key)!) : store.entries.at(address);
 }
@@ -24,7 +33,7 @@ export function entryOfValue(store: ChannelStore, keys: Keys, newest: Newest): E
  * It scans the whole channel, so it is for rare cases.
  */
 export function findValues(
-  store: ChannelStore,
+  store: ValueStore,
   name: string,
   keys: ReadonlySet<string>,
   counts: (address: number) => boolean = () => true,
