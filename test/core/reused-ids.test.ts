@@ -115,3 +115,22 @@ test('a node that is suspended soon after its start frees the ids of removed mes
   cluster.run(100);
   t.deepEqual(listed(cluster, node), ['second']);
 });
+
+test('a node that starts from an old journal does not take the ids of its long expired messages for recent ones', (t) => {
+  const cluster = new TestCluster();
+  const records: Uint8Array[] = [];
+  cluster.onWriting = (index, record) => void (index === 0 && records.push(Uint8Array.from(record)));
+  const channels = { history: LIMITS.count };
+  cluster.startAll(1, { channels });
+  const first = cluster.nodes[0]!;
+  cluster.publish(first, 'room', 'first', 'id');
+  cluster.publish(first, 'room', 'other');
+  cluster.run(100);
+  cluster.kill(first);
+  cluster.now += 2 * LIMITS.count.ageMs;
+  const restarted = cluster.start({ channels, records });
+  cluster.run(100);
+  cluster.publish(restarted, 'room', 'second', 'id');
+  cluster.run(100);
+  t.deepEqual(listed(cluster, restarted), ['second']);
+});

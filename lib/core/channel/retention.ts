@@ -38,10 +38,15 @@ export class Retention {
 
   /** Removes the oldest messages of channels that exceed their limits. */
   trim(now: number): void {
-    for (const channel of this.#store.channelsOverLimit) {
-      while (this.#store.isOverLimit(channel) && this.#store.mayRemoveFirst(channel))
-        this.#store.removeFirst(channel, 'size', now);
-      this.#store.checkLimit(channel);
+    const store = this.#store;
+    if (store.channelsOverLimit.size === 0) return;
+    const idsFreeUpTo = store.stampAt(now - store.options.idTtlMs);
+    for (const channel of store.channelsOverLimit) {
+      // a journal, or a node that was away, may bring messages whose ids the other nodes have long freed
+      const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
+      while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
+        store.removeFirst(channel, 'size', now, store.entries.stampOf(channel.at(0)!) < longExpired);
+      store.checkLimit(channel);
     }
   }
 
