@@ -173,6 +173,8 @@ export class Delivery {
       const { channel, s, stamp } = next;
       const { commits } = this.#ports;
       if (commits?.watches(channel.name)) commits.onCommitted(next.toEntry());
+      // it has waited through a cut, for so long that its deletion may be forgotten
+      if (next.isAnswered && stamp < this.#store.stampAt(now - channel.limits.ageMs)) this.onEntryReceived(channel);
       // earlier entries wait for delivery, so `#catchUp` delivers this one after them
       if (channel.isBehind) continue;
       const part = channel.partOf(log);
