@@ -210,8 +210,10 @@ export class Delivery {
       }
       // if readers lack the channel's previous entry in this log, retention has removed it
       if (channel.setDelivered(part, previous)) this.addGap(channel, now);
-      const isLate = stamp < channel.deliveredStamp;
-      if (isLate && this.#store.deletions.isLate(channel, i, (other) => entries.isDelivered(channel, other)))
+      if (
+        channel.hasDeletions &&
+        this.#store.deletions.isLate(channel, i, (other) => entries.isDelivered(channel, other))
+      )
         this.addGap(channel, now, 'reset');
       if (this.#mustSkip(channel, address)) this.#skip(channel, part, s, now);
       else {
