@@ -10,10 +10,11 @@ export class ChannelPart {
 
   constructor(log: SlotLog) {
     this.log = log;
-    // this node may have forgotten the channel, with entries up to here. They count as removed: readers who lack them get a gap
-    this.#last = log.forgottenUpTo;
-    this.#removedUpTo = log.forgottenUpTo;
-    this.#deliveredUpTo = log.forgottenUpTo;
+    // This node may have forgotten the channel, with entries up to here. They count as removed: readers who lack them get a gap.
+    // After a census, what other nodes have forgotten may reach beyond entries that are still to come.
+    this.#last = Math.min(log.forgottenUpTo, log.end);
+    this.#removedUpTo = this.#last;
+    this.#deliveredUpTo = this.#last;
   }
 
   /** The number of the channel's newest entry in this log, even if it was removed since. */
