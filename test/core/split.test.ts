@@ -107,7 +107,7 @@ test('a retry that may be stored on an absent owner is not told that the channel
   t.is(codeOf(cluster.send('overtaken', beforeEnd, other)), 'ended');
 });
 
-test('the owner takes a value for a duplicate also if it gets the first message with that id only as a kept value', (t) => {
+test('the owner publishes a value again if it gets an earlier message with the same id only as a kept value', (t) => {
   const { cluster, here, there } = split(keeping(2));
   cluster.set('first', 1, { explicitId: 'id' }, there);
   for (const text of ['pushes the value', 'out of the channel']) cluster.send(text, {}, there);
@@ -115,5 +115,7 @@ test('the owner takes a value for a duplicate also if it gets the first message 
   cluster.set('second', 2, { explicitId: 'id' }, here);
   cluster.rejoin();
   cluster.run(2_000);
-  t.deepEqual(cluster.state(), { first: 1 });
+  t.deepEqual(cluster.state(), { first: 1, second: 2 });
+  const { entries } = cluster.page(here, 'start', 'room', 100);
+  t.like(entries.at(-1), { key: 'second', repeats: 'id' });
 });

@@ -234,18 +234,20 @@ export class Deduplicator {
 
   // entries that other nodes have removed
 
-  /**
-   * An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate, whose
-   * address is returned.
-   */
-  onEntryLate(channel: Channel, entry: EntryReader, now: number): number | undefined {
-    const { user, publisher, seq, explicitId } = entry;
+  /** An entry has arrived too late to be stored, because retention is past its stamp. A held entry with its id is its duplicate. */
+  onEntryLate(channel: Channel, entry: EntryReader, now: number): void {
+    const { user, publisher, seq } = entry;
     if (seq > 0) this.learnRemoved(channel, [{ user, publisher, seq, stamp: entry.stamp }], now);
+    const duplicate = this.findTwin(channel, entry);
+    if (duplicate !== undefined) this.#hide(channel, duplicate);
+  }
+
+  /** The address of a held entry that has the id of this one, which is not held. */
+  findTwin(channel: Channel, entry: EntryReader): number | undefined {
+    const { user, publisher, explicitId } = entry;
     if (!ownsId(entry, channel.clearedStamp) || !this.#hasId(channel, entry)) return undefined;
-    const duplicate = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
-    if (duplicate === undefined || this.#isIdUsedAgain(entry, duplicate, 0)) return undefined;
-    this.#hide(channel, duplicate);
-    return duplicate;
+    const twin = this.#entries.find(channel, { user, publisher, seq: 0, explicitId });
+    return twin === undefined || this.#isIdUsedAgain(entry, twin, 0) ? undefined : twin;
   }
 
   /** Retention removed messages of these producers, here or on another node. Call `hideDuplicatesOfRemoved` afterwards. */

@@ -242,16 +242,10 @@ export class ChannelStore {
     this.skipUnseen(channel, part, entry.s, now);
     this.onMissed(channel, entry.stamp);
     this.deletions.onDiscarded();
-    this.#hideDuplicateOfLate(channel, entry, now);
+    this.deduplicator.onEntryLate(channel, entry, now);
     if (entry.isDeletion && idToDelete(entry) === null) this.deletions.onRemovedClearing(channel, entry.stamp, now);
     else this.addKept(entry, now);
     return null;
-  }
-
-  /** Nodes that held both entries at once take the later one for a duplicate, so this node must come to the same value of its key. */
-  #hideDuplicateOfLate(channel: Channel, entry: EntryReader, now: number): void {
-    const duplicate = this.deduplicator.onEntryLate(channel, entry, now);
-    if (duplicate !== undefined) this.#disputeOther(channel, duplicate, true, now);
   }
 
   /** Whether readers of patterns may be past the entry, or may have got a later entry of its message from this node. */
@@ -282,7 +276,9 @@ export class ChannelStore {
     // the sender has removed all earlier entries; if this node kept one, it could outlive the tombstone that outranks it
     if (!slot.hasSeen(entry)) {
       this.removeUpTo(channel, entry.stamp, now);
-      this.#hideDuplicateOfLate(channel, entry, now);
+      // a node that held both entries at once has taken the later one for a duplicate, and so may have another value for its key
+      const twin = this.deduplicator.findTwin(channel, entry);
+      if (twin !== undefined) this.#disputeOther(channel, twin, true, now);
     }
     // otherwise the next value could get a lower version than this one
     slot.raiseStamp(entry.stamp);
