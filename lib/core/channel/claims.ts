@@ -26,8 +26,8 @@ export function isBeatenClaim(entries: Entries, keys: KeyStore, channel: Channel
 }
 
 /**
- * The key's value if that is a claim. A later claim of another owner takes the key from it even if that one is a duplicate, because
- * its publisher was told that it has won, and the other may have been refused.
+ * The key's current value, if a claim set it. A later claim stored by another owner replaces it even if it is a duplicate:
+ * the later publisher was acknowledged, while the earlier one may have been refused.
  */
 export function claimedValueOf(store: ValueStore, channel: string, key: string): Entry | undefined {
   const keys = store.keys.of(channel);

@@ -9,7 +9,7 @@ import type { Peer } from './peer.js';
 
 /** The lease is renewed this many times while it lasts, so that a short stall does not end it. */
 const RENEWALS = 6;
-/** A node that has answers, but not yet the table of its peers, asks this many times in the length of a lease. */
+/** Questions per lease period while the lease has lapsed and peers answer with a different table. */
 const RETRIES = 30;
 /** If a renewal is overdue, this many more peers are asked. */
 const SPARE_PEERS = 8;
