@@ -3,7 +3,7 @@
  * if readers may disagree on it. Every node forgets old removals, and warns before keys are refused.
  */
 
-import { messageIdOf, type NewMessage } from '../../wire/entry.js';
+import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
 import { newEntry, STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { laterVersion, stampOfVersion, versionAfter } from '../../wire/entry-head.js';
 import { COST } from '../slices.js';
@@ -113,11 +113,15 @@ export class KeyUpkeep {
       return;
     }
     // the key has no value if its only entry had the id of an earlier message, but some readers may have got that entry
-    const [found] = findValues(store, channel, new Set([key]));
-    const right = value ?? (found?.ifAbsent ? claimedValueOf(store, channel, key) : undefined) ?? found;
+    const right = value ?? this.#heldValue(channel, key);
     const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
     const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
     this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest?.version)) });
+  }
+
+  #heldValue(channel: string, key: string): Entry | undefined {
+    const [found] = findValues(this.#store, channel, new Set([key]));
+    return (found?.ifAbsent ? claimedValueOf(this.#store, channel, key) : undefined) ?? found;
   }
 
   /**
