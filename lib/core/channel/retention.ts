@@ -42,7 +42,8 @@ export class Retention {
     if (store.channelsOverLimit.size === 0) return;
     const idsFreeUpTo = store.stampAt(now - store.options.idTtlMs);
     for (const channel of store.channelsOverLimit) {
-      // a journal, or a node that was away, may bring messages whose ids the other nodes have long freed
+      // A journal, or a node that was away, may bring messages whose ids the other nodes have long freed. This cannot wait until
+      // clocks are compared: an id that is wrongly free stores a retry twice, but one that is wrongly taken loses a message.
       const longExpired = idsFreeUpTo - channel.limits.ageMs * STAMPS_PER_MS;
       while (store.isOverLimit(channel) && store.mayRemoveFirst(channel))
         store.removeFirst(channel, 'size', now, store.entries.stampOf(channel.at(0)!) < longExpired);
