@@ -89,6 +89,15 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_ready',
 ];
 
+/**
+ * Loading blocks for tens of milliseconds, so it is done before clients connect. So is the first count: it changes the `value` of
+ * an object that shares its hidden class with the results of iterators, and V8 then discards all compiled code that has a `for…of`.
+ */
+async function loadLibrary(): Promise<void> {
+  const { Counter } = await import('prom-client');
+  new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
+}
+
 export class Metrics {
   readonly #context: NodeContext;
   #registry: Promise<Registry> | null = null;
@@ -98,8 +107,8 @@ export class Metrics {
 
   constructor(context: NodeContext) {
     this.#context = context;
-    // loading blocks for tens of milliseconds, so it is done before clients connect; a failure shows at the first request
-    import('prom-client').catch(() => undefined);
+    // a failure shows at the first request
+    loadLibrary().catch(() => undefined);
   }
 
   /** The text and its content type. */
