@@ -12,6 +12,9 @@ import type { SlotState } from './slot.js';
 /** The role of this node for a slot. `takingOver`: it owns the slot, but does not serve it until it has what other nodes hold. */
 export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
 
+/** A peer that confirms within this time is only slow. */
+const SLOW_PEER_MS = 1_000;
+
 export class Copies {
   readonly self: LivePeer;
   readonly #options: ChannelsOptions;
@@ -353,13 +356,19 @@ export class Copies {
     return first;
   }
 
-  /** Gives a copy to one more node, because the other copies are late. Returns false if no other node can get one. */
-  addNextCopy(slot: ParentSlot, now: number): boolean {
+  /**
+   * Gives a copy to one more node if a commit is late, and returns whether it did. That node needs the slot's whole history, which
+   * would make a busy cluster slower still. So it waits longer for each of the present copies that may yet confirm.
+   */
+  addNextCopy(slot: ParentSlot, waitedMs: number, now: number): boolean {
+    const { hedgeMs } = this.#options;
+    if (waitedMs < hedgeMs || (this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
     const targets = this.targetsOf(slot);
-    if ((this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
+    const holders = 1 + targets.filter((peer) => peer.isPrompt(now, SLOW_PEER_MS)).length;
+    if (waitedMs < hedgeMs + (holders + 1 - this.#requiredHolders) * SLOW_PEER_MS) return false;
     for (const id of this.#table!.orderOf(slot.number)) {
       const peer = id === this.self.id ? undefined : this.#peers.get(id);
-      if (!peer?.isUp || targets.includes(peer)) continue;
+      if (!peer?.isPrompt(now, SLOW_PEER_MS) || targets.includes(peer)) continue;
       this.addExtraCopy(slot, peer, now);
       return true;
     }

@@ -310,9 +310,8 @@ export class Delivery {
   hedge(now: number): void {
     for (const [, pending] of this.#uncommitted) {
       const { since, log } = pending.peek()!;
-      if (now - since < this.#store.options.hedgeMs) continue;
       const { slot } = log;
-      if (!this.#copies.addNextCopy(slot, now)) continue;
+      if (!this.#copies.addNextCopy(slot, now - since, now)) continue;
       this.#hedges++;
       this.#copies.replicateSlot(this.#store.slot(slot.number), now);
     }

@@ -67,7 +67,7 @@ export interface ChannelsOptions {
    * With lower ones, all copies have the entry sooner, and it is committed sooner if the first does not answer. 0: no delay.
    */
   readonly deferMs: number;
-  /** An entry that is not committed after this long is also sent to a node that is not among the slot's copies. */
+  /** An entry that is not committed after this long is also sent to another node, if the slot's copies cannot confirm it. */
   readonly hedgeMs: number;
   /** A publisher waits at most this long for its answer. */
   readonly ackTimeoutMs: number;
