@@ -156,6 +156,8 @@ export interface NodePorts {
   usage?(): { readonly cpu: number; readonly traffic: number };
   /** Since the last call: the share of the time in which the event loop was not idle. Absent if that is not measured. */
   readonly busyShare?: () => number;
+  /** For how long the event loop has been idle, in all. Absent if that is not measured. */
+  readonly idleMs?: () => number;
   sign(bytes: Uint8Array): Uint8Array;
   verify(key: Uint8Array, bytes: Uint8Array, signature: Uint8Array): boolean;
   /** The node id that belongs to a public key. */

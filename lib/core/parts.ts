@@ -184,6 +184,7 @@ export class Parts implements ClusterParts {
       commits: ports.commits,
       timeAt: (now) => this.clock.at(now),
       aheadMs: () => this.clock.aheadMs,
+      idleMs: ports.idleMs,
       isTimeKnown: () => startsAlone || this.clock.wasCompared,
       slotOf: (channel) => slotOf(channel, this.options.table.slots),
       hasReaders: (channel) => this.feeds.hasReaders(channel) || this.patterns.sources.isRead(channel),

@@ -297,6 +297,7 @@ export class Node extends AppCalls {
       flushSessions: () => this.#writes.flush(),
       usage: () => this.#usage.read(),
       busyShare: () => this.#usage.busyShare(),
+      idleMs: () => this.#usage.idleMs,
       sign: (bytes) => this.#identity.sign(bytes),
       verify: verifySignature,
       nodeIdOf: idOfKey,

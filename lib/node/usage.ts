@@ -32,6 +32,10 @@ export class Usage {
     return usage;
   }
 
+  get idleMs(): number {
+    return performance.eventLoopUtilization().idle;
+  }
+
   /** The share of the time since the last call in which the event loop worked, or waited for a processor. */
   busyShare(): number {
     const before = this.#loop;

@@ -27,7 +27,7 @@ export const ERROR_MEANINGS: Readonly<Record<ErrorCode, string>> = {
   'publisher-unknown': 'this node does not know the publisher session; its last messages may or may not be stored',
   'too-many': 'a limit on connections, channels or messages is reached',
   internal: 'a bug in halod; the log has the details',
-  copies: 'fewer than `acks` nodes are up; the message was rejected',
+  copies: 'fewer than `acks` nodes are up, or this node was stalled or cut off; the message was rejected',
   moved: 'the slot is moving to another node',
   draining: 'this node is leaving; connect to another',
   starting: 'this node has not joined its cluster yet',

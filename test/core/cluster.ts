@@ -81,6 +81,8 @@ export class TestCluster {
   readonly #arrivals = new Map<string, number>();
   /** Frames to peers without a link are lost, and the core is not told, as if the driver waited before it dialled again. */
   dropsFramesSilently = false;
+  /** What every node reads as its idle time; 0 if that is not measured. */
+  idleMs = 0;
   /** Why nodes closed links to peers that sent something invalid. If undefined, the test fails instead. */
   refusals: string[] | undefined;
   /** Called for each frame that a node sends to a peer, and with null when it is the turn of its clients in a flush. */
@@ -357,6 +359,7 @@ export class TestCluster {
       verify: verifyFakeSignature,
       nodeIdOf: idOfKey,
       wallNow: () => this.wallNow,
+      idleMs: () => this.idleMs,
       onStateChange: (state) => void this.nodes[index]?.states.push(state),
       onDrainProgress: (progress) => {
         self().drainProgress = progress;

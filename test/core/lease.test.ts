@@ -57,6 +57,27 @@ test('an owner that wakes refuses what has waited, and answers reads only with w
   t.is(codeOf(late.result!), 'copies');
 });
 
+test('a node that wakes refuses until it has been idle, but a busy one not for ever', (t) => {
+  for (const [idleAfterMs, acceptsAfterMs] of [
+    [2_000, 2_300],
+    [Number.POSITIVE_INFINITY, 10_300],
+  ] as const) {
+    const { cluster, owner } = withOwner();
+    cluster.idleMs = 1;
+    owner.alive = false;
+    cluster.run(4_000);
+    owner.alive = true;
+    const wokeAt = cluster.now;
+    owner.core.tick(wokeAt);
+    while (cluster.now - wokeAt < 20_000 && owner.core.channels.lease.isLost(cluster.now)) {
+      if (cluster.now - wokeAt >= idleAfterMs) cluster.idleMs++;
+      cluster.run(10);
+    }
+    t.true(Math.abs(cluster.now - wokeAt - acceptsAfterMs) < 200, `after ${cluster.now - wokeAt} ms`);
+    t.is(codeOf(cluster.set('key', 'new', {}, owner)), 'ok');
+  }
+});
+
 test('a claim that a cut-off owner could not commit loses against the one that its successor has granted', (t) => {
   const { cluster, owner, other } = withOwner();
   const claim = (user: string, node: TestNode) =>

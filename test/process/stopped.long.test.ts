@@ -5,6 +5,8 @@ import { PATIENCE_MS, startCluster } from './started.js';
 /** Longer than the others need to take over its slots. */
 const PAUSE_MS = 4_000;
 const MESSAGES = 40;
+/** Node accepts one in each turn, so they take longer than a moment. */
+const CONNECTIONS = 900;
 
 interface Answer {
   readonly position?: string;
@@ -30,6 +32,20 @@ test.serial('messages sent to a paused node are stored once, and none gets a fin
   const { messages } = (await history.json()) as { messages: { id: string }[] };
   const stored = messages.map(({ id }) => id).filter((id) => id !== 'before');
   t.deepEqual(stored.sort(), [...ids].sort());
+});
+
+test.serial('a node that was paused stores none of many requests that waited to be accepted', async (t) => {
+  const cluster = await startCluster(t, 3);
+  await cluster.untilAgreed(PATIENCE_MS);
+  const [paused, other] = cluster.live;
+  paused!.signal('SIGSTOP');
+  const answers = Promise.all(Array.from({ length: CONNECTIONS }, (_, i) => publish(paused!.url, `id-${i}`)));
+  await new Promise((resolve) => setTimeout(resolve, 2 * PAUSE_MS));
+  paused!.signal('SIGCONT');
+  t.deepEqual(new Set((await answers).map(({ error }) => error?.code)), new Set(['copies']));
+  await cluster.untilAgreed(PATIENCE_MS);
+  const { messages } = (await (await fetch(`${other!.url}/v1/history/room`)).json()) as { messages: unknown[] };
+  t.is(messages.length, 0);
 });
 
 /** Publishes a message with this id. Without an answer, the result is a retryable error with the code `none`. */

@@ -80,6 +80,7 @@ export class Channels {
         if (this.copies.isMember) ports.warn?.(OUT_OF_TOUCH);
       },
       onRegained: (now) => this.#takeover.askAgain(now),
+      idleMs: ports.idleMs,
     });
     const isReadable = (channel: string): boolean => this.isReadable(channel);
     this.store = new ChannelStore(options, {

@@ -15,8 +15,10 @@ const RETRIES = 30;
 const SPARE_PEERS = 8;
 /** After a silence of this many leases, callers may have given up and sent their requests to another node. */
 export const LOST_FACTOR = 1.5;
-/** After a stall or a cut, it takes this long to read the requests that have waited in sockets. */
+/** After a stall or a cut, it takes at least this long to read the requests that have waited in sockets. */
 export const WAITING_REQUESTS_MS = 250;
+/** It takes until the process is idle, because Node accepts only one connection in each turn. But a busy one may never be. */
+const WAITING_REQUESTS_MS_MAX = 10_000;
 
 export interface LeasePorts {
   /** Another node may own this one's slots soon. */
@@ -24,6 +26,7 @@ export interface LeasePorts {
   /** The requests that wait on this node are too old to be applied. */
   onLost(): void;
   onRegained(now: number): void;
+  readonly idleMs: (() => number) | undefined;
 }
 
 export class Lease {
@@ -35,6 +38,8 @@ export class Lease {
   #confirmedAt = Number.POSITIVE_INFINITY;
   #lapsedAt = Number.NEGATIVE_INFINITY;
   #refusesUntil = 0;
+  /** Until this time, requests may be left from a stall unless the process has been idle for more than `idleMs`. */
+  #backlog = { until: 0, idleMs: 0 };
   #renewAt = 0;
   /** When each recent question was sent, by its number. */
   readonly #askedAt = new Map<number, number>();
@@ -67,6 +72,8 @@ export class Lease {
 
   /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
   isLost(now: number): boolean {
+    if (now < this.#backlog.until && this.#ports.idleMs!() === this.#backlog.idleMs)
+      this.#refusesUntil = now + WAITING_REQUESTS_MS;
     return now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
@@ -81,10 +88,14 @@ export class Lease {
       this.#ports.onLapsed();
     }
     if (this.isHeld) return;
+    const wasStalled = now - this.#lapsedAt >= this.#leaseMs;
     this.#lapsedAt = now;
-    if (this.#state === 'lost' || !this.isLost(now)) return;
+    if ((this.#state === 'lost' && !wasStalled) || !this.isLost(now)) return;
     this.#state = 'lost';
     this.#refusesUntil = now + WAITING_REQUESTS_MS;
+    // a runtime that does not measure this time has 0
+    const idleMs = this.#ports.idleMs?.();
+    if (idleMs) this.#backlog = { until: now + WAITING_REQUESTS_MS_MAX, idleMs };
     this.#ports.onLost();
   }
 

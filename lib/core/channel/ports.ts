@@ -20,6 +20,8 @@ export interface ChannelsPorts {
   timeAt(now: number): number;
   /** How far the clock of another node is ahead of that, at most. */
   aheadMs?(): number;
+  /** For how long the process has had nothing to do, in all. */
+  readonly idleMs?: (() => number) | undefined;
   /** False while only this machine's date is known, which may be wrong. */
   isTimeKnown(): boolean;
   slotOf(channel: string): Slot;

@@ -278,7 +278,11 @@ export class Router {
   async #publish(call: Call): Promise<void> {
     const { request, response } = call;
     const context = this.#context;
+    const isStale = (): boolean => context.core.channels.lease.isLost(context.now());
+    const wasStale = isStale();
     const access = await this.#admit(call, announcedBytes(request));
+    // it may have waited through a stall, and after a slow `authenticate` the core would take it for new
+    if (wasStale && !isStale()) throw plainError('copies');
     if ((call.target.query.get('author') ?? access.user) !== access.user)
       throw new HalodError('unauthorized', 'the request has the login of another user than its author');
     // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
