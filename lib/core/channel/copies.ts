@@ -199,11 +199,12 @@ export class Copies {
     return this.livePeers().every(({ isUp }) => isUp);
   }
 
-  /** How many peers have to confirm this node's lease. None if too few are running to commit without it. */
+  /** How many peers have to confirm this node's lease. None if too few are running to commit without it. One that joins may not know them all yet. */
   get witnessesNeeded(): number {
     const members = this.#table?.members ?? [];
     const running = members.filter(({ id }) => id !== this.self.id && !this.#isRefusing(id));
-    return running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
+    const needed = running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
+    return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
   }
 
   /**
