@@ -5,8 +5,18 @@
  */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { bareAddress } from '../node/listen-url.js';
 import { LIMITS } from '../wire/limits.js';
+
+/** A connection that has waited longer is closed, because its client may have sent the request to another node, and later ones too. */
+const WAIT_MS_MAX = 3_000;
+const STALL_CHECK_MS = 500;
+
+interface Waiting {
+  readonly socket: Socket;
+  readonly since: number;
+}
 
 /** `W` identifies a worker. */
 export class SharedPort<W> {
@@ -15,8 +25,12 @@ export class SharedPort<W> {
   /** Workers that want connections; the first has waited longest. */
   readonly #workers = new Set<W>();
   /** A worker gets one connection at a time, so one that is blocked delays no more than that. */
-  readonly #given = new Map<W, Socket>();
-  readonly #waiting: Socket[] = [];
+  readonly #given = new Map<W, Waiting>();
+  readonly #waiting: Waiting[] = [];
+  #ranAt = performance.now();
+  readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
+  /** How many connections were closed since the last stall; null once the system has no more of those. */
+  #dropped: number | null = null;
   #listening: Promise<unknown> | null = null;
 
   constructor(give: (worker: W, socket: Socket) => void) {
@@ -41,7 +55,8 @@ export class SharedPort<W> {
 
   close(): void {
     if (this.#server.listening) this.#server.close();
-    for (const socket of this.#waiting.splice(0)) socket.destroy();
+    clearInterval(this.#stallTimer);
+    for (const { socket } of this.#waiting.splice(0)) socket.destroy();
   }
 
   add(worker: W): void {
@@ -55,33 +70,50 @@ export class SharedPort<W> {
 
   onTaken(worker: W): void {
     // this closes only the file descriptor of this process
-    this.#given.get(worker)?.destroy();
+    this.#given.get(worker)?.socket.destroy();
     this.#given.delete(worker);
     this.#distribute();
   }
 
   onEnded(worker: W): void {
-    const socket = this.#given.get(worker);
+    const given = this.#given.get(worker);
     this.#given.delete(worker);
     this.remove(worker);
-    if (socket !== undefined) this.#waiting.unshift(socket);
+    if (given !== undefined) this.#waiting.unshift(given);
     this.#distribute();
   }
 
   #onConnection(socket: Socket): void {
-    if (this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
-    this.#waiting.push(socket);
+    void this.#dropBacklogIfStalled();
+    if (this.#dropped !== null) this.#dropped++;
+    if (this.#dropped !== null || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
+    this.#waiting.push({ socket, since: performance.now() });
     this.#distribute();
   }
 
+  /** Node accepts one connection in each turn, so those that came during a stall are gone after a turn without one. */
+  async #dropBacklogIfStalled(): Promise<void> {
+    const stalledMs = performance.now() - this.#ranAt;
+    this.#ranAt += stalledMs;
+    if (stalledMs <= WAIT_MS_MAX) return;
+    const isDropping = this.#dropped !== null;
+    this.#dropped = 0;
+    if (isDropping) return;
+    for (let before = -1; this.#dropped !== before && this.#dropped <= LIMITS.listenBacklog; await nextTurn())
+      before = this.#dropped;
+    this.#dropped = null;
+  }
+
   #distribute(): void {
+    const oldest = performance.now() - WAIT_MS_MAX;
+    while ((this.#waiting[0]?.since ?? oldest) < oldest) this.#waiting.shift()!.socket.destroy();
     for (const worker of [...this.#workers]) {
-      const socket = this.#given.has(worker) ? undefined : this.#waiting.shift();
-      if (socket === undefined) continue;
-      this.#given.set(worker, socket);
+      const next = this.#given.has(worker) ? undefined : this.#waiting.shift();
+      if (next === undefined) continue;
+      this.#given.set(worker, next);
       this.#workers.delete(worker);
       this.#workers.add(worker);
-      this.#give(worker, socket);
+      this.#give(worker, next.socket);
     }
   }
 }

@@ -163,3 +163,26 @@ test.serial('--workers cannot be combined with --advertise', async (t) => {
   const [code] = (await once(child, 'exit')) as [number];
   t.is(code, 2);
 });
+
+test.serial('requests that have waited at the shared port through a stall are not carried out', async (t) => {
+  const { child, ready } = await startGroup('--workers', '2');
+  t.teardown(() => child.kill('SIGTERM'));
+  const request = {
+    method: 'POST',
+    body: '{"channel":"room","data":1}',
+    headers: { 'content-type': 'application/json' },
+  };
+  const publish = () =>
+    fetch(`${ready.url}/v1/publish`, request).then(
+      ({ status }) => status,
+      () => 'closed',
+    );
+  child.kill('SIGSTOP');
+  const answers = Promise.all(Array.from({ length: 200 }, publish));
+  await new Promise((resolve) => setTimeout(resolve, 5_000));
+  child.kill('SIGCONT');
+  t.deepEqual(new Set(await answers), new Set(['closed']));
+  const history = await fetch(`${ready.workers[0]!.url}/v1/history/room`);
+  t.deepEqual(((await history.json()) as { messages: unknown[] }).messages, []);
+  t.is(await publish(), 200);
+});
