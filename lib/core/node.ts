@@ -324,10 +324,12 @@ export class Core {
   /**
    * Disconnects a user, kicks a user from a channel, revokes tokens, or asks the app again what users may do, on all nodes.
    * `answer` is called when all nodes have done so, or after a second.
-   * @throws HalodError `overloaded`
+   * @throws HalodError `overloaded`, or `unavailable` right after a stall
    */
   revoke(request: RevocationRequest, answer: (result: RevocationResult) => void, now: number): void {
     this.slices.setTime(now);
+    if (this.channels.lease.isStale(now, now))
+      throw new HalodError('unavailable', 'this node was stalled, so the request may be outdated; send it again');
     this.#parts.revocationSpread.revoke(request, answer, now);
     this.#afterCall();
   }

@@ -57,6 +57,38 @@ test('an owner that wakes refuses what has waited, and answers reads only with w
   t.is(codeOf(late.result!), 'copies');
 });
 
+test('a node that wakes carries out no revocation, and no change of a group, that has waited', (t) => {
+  const { cluster, owner, other } = withOwner();
+  const outcomes: boolean[] = [];
+  const put = (node: TestNode, group: string) => {
+    const settings = { choice: { names: ['room'], isLiteral: true }, leaseMs: 0 };
+    node.core.many(({ groupCalls }) => groupCalls.put(group, settings, ({ ok }) => outcomes.push(ok)), cluster.now);
+  };
+  put(other, 'stays');
+  cluster.run(500);
+  owner.alive = false;
+  cluster.run(4_000);
+  owner.alive = true;
+  t.throws(() => owner.core.revoke({ kind: 'user', subject: 'ann' }, () => undefined, cluster.now), {
+    code: 'unavailable',
+  });
+  put(owner, 'late');
+  owner.core.many(({ groupCalls }) => groupCalls.delete('stays', ({ ok }) => outcomes.push(ok)), cluster.now);
+  cluster.rejoin();
+  cluster.run(10_000);
+  t.deepEqual(outcomes, [true, false, false]);
+  let names: unknown;
+  other.core.many(
+    ({ groupCalls }) =>
+      groupCalls.names((result) => {
+        names = result;
+      }),
+    cluster.now,
+  );
+  cluster.run(500);
+  t.deepEqual(names, { ok: true, value: ['stays'] });
+});
+
 test('a node that wakes refuses until it has been idle, but a busy one not for ever', (t) => {
   for (const [idleAfterMs, acceptsAfterMs] of [
     [2_000, 2_300],

@@ -261,18 +261,3 @@ for (const transport of ['websocket', 'poll'] as const) {
     t.deepEqual(await stored(node), []);
   });
 }
-
-for (const hook of ['authenticate', 'onPublish'] as const) {
-  test(`a request that has waited through a stall is refused, also if ${hook} outlasts the time of refusals`, async (t) => {
-    let isLost = true;
-    const answerLate = async () => {
-      await pause(1);
-      isLost = false;
-      return { user: 'ann' };
-    };
-    const node = await startApp(t, { [hook]: answerLate });
-    node.core.channels.lease.isLost = () => isLost;
-    t.like(await post(node, '/v1/publish', { channel: 'room', data: 1 }), { body: { error: { code: 'copies' } } });
-    t.deepEqual(await stored(node), []);
-  });
-}

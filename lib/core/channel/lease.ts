@@ -72,9 +72,24 @@ export class Lease {
 
   /** Whether requests may have waited for so long that their callers have stored them elsewhere, and have written more since. */
   isLost(now: number): boolean {
+    return now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+  }
+
+  /** Whether a request that this node has read at `readAt` has waited through a stall or the beginning of a cut, here or in its socket. */
+  isStale(readAt: number, now: number): boolean {
+    return readAt < this.#refusalsEndAt(now) || this.#isNewlyLost(now);
+  }
+
+  #refusalsEndAt(now: number): number {
     if (now < this.#backlog.until && this.#ports.idleMs!() === this.#backlog.idleMs)
       this.#refusesUntil = now + WAITING_REQUESTS_MS;
-    return now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
+    return this.#refusesUntil;
+  }
+
+  /** A node that is cut off may stall too. */
+  #isNewlyLost(now: number): boolean {
+    const isKnown = this.#state === 'lost' && now - this.#lapsedAt < this.#leaseMs;
+    return !isKnown && this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now);
   }
 
   #isSilentFor(ms: number, now: number): boolean {
@@ -88,9 +103,9 @@ export class Lease {
       this.#ports.onLapsed();
     }
     if (this.isHeld) return;
-    const wasStalled = now - this.#lapsedAt >= this.#leaseMs;
+    const isNewlyLost = this.#isNewlyLost(now);
     this.#lapsedAt = now;
-    if ((this.#state === 'lost' && !wasStalled) || !this.isLost(now)) return;
+    if (!isNewlyLost) return;
     this.#state = 'lost';
     this.#refusesUntil = now + WAITING_REQUESTS_MS;
     // a runtime that does not measure this time has 0

@@ -8,9 +8,16 @@ import { parsePlace } from '../../wire/pattern-position.js';
 import type { ChannelChoice, PatternMessageOf } from '../../wire/patterns.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
+import type { Channels } from '../channel/channels.js';
 import type { PatternQuestions } from '../patterns/questions.js';
 import type { PatternReads } from '../patterns/reads.js';
-import { ASK_AGAIN, type PatternRequest, type PatternRequests, type RequestParts } from '../patterns/requests.js';
+import {
+  ASK_AGAIN,
+  NO_ANSWER,
+  type PatternRequest,
+  type PatternRequests,
+  type RequestParts,
+} from '../patterns/requests.js';
 import { isOfSource } from '../session/grants.js';
 import { checkGroupName, GROUP_PREFIX } from './names.js';
 import type { GroupSettings } from './storage.js';
@@ -42,17 +49,18 @@ export interface Acknowledgement {
   readonly failed?: readonly number[] | undefined;
 }
 
+type CallParts = RequestParts & { readonly channels: Pick<Channels, 'lease'> };
 type GroupRequest = Extract<PatternRequest, { group: string }>;
 type GroupAnswer = PatternMessageOf<'group-answer'>;
 
 /** Each method throws a HalodError if its arguments are not valid. Numbers must be whole and not negative. */
 export class GroupCalls {
-  readonly #parts: RequestParts;
+  readonly #parts: CallParts;
   readonly #requests: PatternRequests;
   readonly #reads: PatternReads;
   readonly #questions: PatternQuestions;
 
-  constructor(parts: RequestParts, requests: PatternRequests, reads: PatternReads, questions: PatternQuestions) {
+  constructor(parts: CallParts, requests: PatternRequests, reads: PatternReads, questions: PatternQuestions) {
     this.#parts = parts;
     this.#requests = requests;
     this.#reads = reads;
@@ -63,6 +71,7 @@ export class GroupCalls {
   put(group: string, { choice, leaseMs }: GroupSettings, answer: ResultCallback<void>): void {
     checkGroupName(group);
     checkChoice(choice);
+    const askedAt = this.#parts.slices.now;
     this.#names(0, [], (names) => {
       if (!names.ok) return answer(names);
       if (names.value.length >= LIMITS.groupsMax && !names.value.includes(group)) {
@@ -72,7 +81,10 @@ export class GroupCalls {
       this.#reads.read({ choice, after: 'now', limit: 1, waitMs: 0 }, (now) => {
         if (!now.ok) return answer(now);
         const after = parsePlace(now.value.position);
-        this.#call(() => ({ type: 'group-put', group, choice, leaseMs, after }), withoutValue(answer));
+        this.#call(
+          this.#unlessStale(askedAt, { type: 'group-put', group, choice, leaseMs, after }),
+          withoutValue(answer),
+        );
       });
     });
   }
@@ -80,9 +92,8 @@ export class GroupCalls {
   /** Deleting a group that does not exist succeeds too. */
   delete(group: string, answer: ResultCallback<void>): void {
     checkGroupName(group);
-    this.#call(
-      () => ({ type: 'group-delete', group }),
-      (result) => answer(result.ok || result.error.code === 'not-found' ? { ok: true, value: undefined } : result),
+    this.#call(this.#unlessStale(this.#parts.slices.now, { type: 'group-delete', group }), (result) =>
+      answer(result.ok || result.error.code === 'not-found' ? { ok: true, value: undefined } : result),
     );
   }
 
@@ -151,9 +162,16 @@ export class GroupCalls {
     return placement.ownerOf(placement.slotOf(GROUP_PREFIX + group));
   }
 
-  #call(requestNow: () => GroupRequest, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {
+  /** The caller of a change that has waited through a stall or a cut may have made later ones at another node. */
+  #unlessStale(askedAt: number, request: GroupRequest): () => GroupRequest | null {
+    const { channels, slices } = this.#parts;
+    return () => (channels.lease.isStale(askedAt, slices.now) || channels.lease.isLost(slices.now) ? null : request);
+  }
+
+  #call(requestNow: () => GroupRequest | null, answer: ResultCallback<GroupAnswer>, waitMs = 0): void {
     const attempt = (_: string, done: ResultCallback<GroupAnswer>): void => {
       const request = requestNow();
+      if (request === null) return done({ ok: false, error: NO_ANSWER });
       const owner = this.#ownerOf(request.group);
       if (owner === undefined) done({ ok: false, error: ASK_AGAIN });
       else this.#requests.ask(owner, request, done);

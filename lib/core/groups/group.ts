@@ -16,6 +16,7 @@ import type { ClusterClock } from '../clock.js';
 import { entryOf, fieldsOf } from '../patterns/items.js';
 import type { PatternPage, PatternReads } from '../patterns/reads.js';
 import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
+import type { PeerNetwork } from '../peer-network.js';
 import type { PublishRouter } from '../routing/publish-router.js';
 import { COST, type Work } from '../slices.js';
 import { GroupLedger, type SavedLedger, type Task } from './ledger.js';
@@ -31,6 +32,7 @@ export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setA
 export interface GroupParts extends StorageParts {
   readonly clock: ClusterClock;
   readonly publishRouter: PublishRouter;
+  readonly network: Pick<PeerNetwork, 'wasAway'>;
 }
 
 export interface GroupPorts {

@@ -26,7 +26,10 @@ export class Groups {
     const { parts, requests } = this.#ports;
     const { req, group: name } = request;
     const storage = new GroupStorage(parts, name);
-    if (!storage.isOwned) return requests.refuse(from, req);
+    // a change may have waited in the link through a cut; if its caller still waits, it comes again
+    const isChange = request.type === 'group-put' || request.type === 'group-delete';
+    if (!storage.isOwned || (isChange && parts.network.wasAway(from, parts.slices.now)))
+      return requests.refuse(from, req);
     if (request.type === 'group-put') return this.#put(from, request, storage);
     const group = this.#load(name, storage);
     if (group === null) return requests.refuse(from, req, notFound(name));

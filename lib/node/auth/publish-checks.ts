@@ -6,7 +6,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Permissions } from '../../core/access/permissions.js';
 import { publishForbidden } from '../../core/access/refusal-reason.js';
 import type { ClientAccess } from '../../core/access/revocations.js';
-import type { Lease } from '../../core/channel/lease.js';
 import { checkMayEnd, senderOf } from '../../core/session/grants.js';
 import type { PublishItem } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
@@ -22,10 +21,7 @@ const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
 const VERDICT_BYTES = 1_000;
 
 interface CheckContext {
-  readonly core: {
-    readonly permissions: Pick<Permissions, 'mayPublish'>;
-    readonly channels: { readonly lease: Pick<Lease, 'isLost'> };
-  };
+  readonly core: { readonly permissions: Pick<Permissions, 'mayPublish'> };
   readonly gate: Pick<AppGate, 'ask'>;
   readonly publishHook: PublishHook;
   now(): number;
@@ -43,8 +39,6 @@ interface Verdict {
 interface Call {
   readonly client: Client;
   readonly arrivedAt: number;
-  /** It may have waited through a stall. The core would refuse it now, but perhaps not after a slow hook. */
-  readonly isStale: boolean;
   /** When `authorize` last answered; at first `arrivedAt`. */
   authorizedAt: number;
   /** `authorize` has been asked about these. */
@@ -75,8 +69,7 @@ export class PublishChecks {
   /** The messages as they are to be stored; a refused one has an `error`. */
   async check(client: Client, items: readonly PublishItem[], turns: Turns): Promise<PublishItem[]> {
     const arrivedAt = this.#context().now();
-    const isStale = this.#context().core.channels.lease.isLost(arrivedAt);
-    const call: Call = { client, arrivedAt, isStale, authorizedAt: arrivedAt, askedChannels: new Set() };
+    const call: Call = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
     const verdicts = await Promise.all(items.map((item) => this.#enqueue(call, item, turns)));
     return verdicts.map(({ checked }) => checked);
   }
@@ -117,7 +110,6 @@ export class PublishChecks {
     if (item.error !== undefined) throw item.error;
     checkChannel(channel);
     if (item.id !== undefined) checkId(item.id);
-    if (call.isStale && item.kind !== 'ephemeral') throw plainError('copies');
     if (!core.permissions.mayPublish(client, channel)) await this.#authorize(call, item);
     checkMayEnd(item, client.grants);
     const user = senderOf(item, client.user, client.grants);

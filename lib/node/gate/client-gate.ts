@@ -6,12 +6,13 @@
 import { withAddedAge } from '../../core/session/publish-batch.js';
 import type { ClientMessage, ClientMessageOf } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
-import { HalodError } from '../../wire/errors.js';
+import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Access } from '../auth/authenticator.js';
 import type { Turns } from '../auth/turns.js';
 import type { Pausable } from '../limits/quota.js';
 import { ClientConnection, type SessionPlace } from './connection.js';
+import { outlastsRefusals } from './stale.js';
 import { WaitingMessages } from './waiting-messages.js';
 
 /** The connection whose frame is being read. One variable is enough for all, because reading a frame is not interrupted. */
@@ -96,9 +97,11 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
   ): void {
     const { boundary } = this.context;
     const commands: Command[] = [];
+    const heldAt = this.context.now();
     this.#held = { commands, isLong };
     if (!isLong) this.pause();
     const settle = (act: () => void): void => {
+      if (commands.length > 0) this.closeIfStale(heldAt);
       if (this.isClosed) return;
       this.#held = null;
       act();
@@ -110,6 +113,11 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
       boundary.guard((value) => settle(() => proceed(value)), fail),
       boundary.guard((error: unknown) => settle(() => refuse(boundary.handleError(error))), fail),
     );
+  }
+
+  /** Input that was held back since this time must not be taken for new. The client sends again what it still wants. */
+  protected closeIfStale(since: number): void {
+    if (outlastsRefusals(since, this.context)) this.end(CLOSE.draining, 'draining: this node was stalled or cut off');
   }
 
   /** Calls `onLate` unless `identify` is called in time. */
@@ -168,6 +176,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
         if (this.#waiting !== waiting) return;
         if (result instanceof HalodError) this.session?.refuse(message, result);
         else if (result.type !== 'publish') this.#perform(result);
+        else if (outlastsRefusals(arrivedAt, this.context)) this.session?.refuse(message, plainError('copies'));
         else this.#perform({ ...result, messages: withAddedAge(result.messages, this.context.now() - arrivedAt) });
       },
       (refusal) => this.closeWith(refusal),

@@ -4,11 +4,13 @@ import type { ClientAccess } from '../../core/access/revocations.js';
 import { type BatchPorts, publishInSteps, withAddedAge } from '../../core/session/publish-batch.js';
 import { COST_PER_TURN } from '../../core/slices.js';
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
+import { plainError } from '../../wire/error-meanings.js';
 import { ID_BYTES } from '../app/publish.js';
 import type { Access, Credentials } from '../auth/authenticator.js';
 import { Turns } from '../auth/turns.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
+import { outlastsRefusals } from './stale.js';
 
 type OnAnswered = (outcomes: readonly PublishOutcome[]) => void;
 
@@ -57,7 +59,10 @@ export function publishAs(access: Access, items: readonly PublishItem[], context
   const arrivedAt = context.now();
   publishChecks
     .check(access, items, new Turns())
-    .then((checked) => store(access, withAddedAge(checked, context.now() - arrivedAt), context, done))
+    .then((checked) => {
+      if (outlastsRefusals(arrivedAt, context)) throw plainError('copies');
+      store(access, withAddedAge(checked, context.now() - arrivedAt), context, done);
+    })
     .catch((cause: unknown) => done(Array(items.length).fill({ error: boundary.handleError(cause).toBody() })));
 }
 

@@ -15,6 +15,7 @@ import { deleteMessages } from '../app/publish.js';
 import type { Access } from '../auth/authenticator.js';
 import { readHistory, readPresence, readState } from '../core-queries.js';
 import { admitRequest, allowReading, checkMayRead } from '../gate/requests.js';
+import { outlastsRefusals } from '../gate/stale.js';
 import { Inspector } from '../inspection/inspector.js';
 import { areInDebt, type Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
@@ -278,11 +279,8 @@ export class Router {
   async #publish(call: Call): Promise<void> {
     const { request, response } = call;
     const context = this.#context;
-    const isStale = (): boolean => context.core.channels.lease.isLost(context.now());
-    const wasStale = isStale();
+    const arrivedAt = context.now();
     const access = await this.#admit(call, announcedBytes(request));
-    // it may have waited through a stall, and after a slow `authenticate` the core would take it for new
-    if (wasStale && !isStale()) throw plainError('copies');
     if ((call.target.query.get('author') ?? access.user) !== access.user)
       throw new HalodError('unauthorized', 'the request has the login of another user than its author');
     // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
@@ -293,7 +291,9 @@ export class Router {
       if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
       throw new HalodError('unauthorized', 'publishing needs the API key');
     }
-    publish(await readBody(request, call.quotas), access, call.quotas, response, context);
+    const body = await readBody(request, call.quotas);
+    if (outlastsRefusals(arrivedAt, context)) throw plainError('copies');
+    publish(body, access, call.quotas, response, context);
   }
 
   async #subscribe(call: Call): Promise<void> {

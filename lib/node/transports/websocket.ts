@@ -46,6 +46,7 @@ export abstract class WebSocketConnection<Command> extends ClientGate<Command> i
   readonly #ws: ClientSocket;
   readonly #keeper: SocketKeeper;
   #bytesReadAtPing = 0;
+  #pausedAt: number | null = null;
 
   constructor({ ws, allowance, keeper, context }: OpenedSocket) {
     super(context, allowance);
@@ -86,11 +87,14 @@ export abstract class WebSocketConnection<Command> extends ClientGate<Command> i
   }
 
   pause(): void {
+    this.#pausedAt ??= this.context.now();
     this.#ws.pause();
   }
 
   resume(): void {
     if (!this.mayRead()) return;
+    if (this.#pausedAt !== null) this.closeIfStale(this.#pausedAt);
+    this.#pausedAt = null;
     this.probe();
     // do not read what the client sent before it disconnected
     if (this.socket?.errored) this.terminate();

@@ -40,7 +40,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     name: 'requests that waited through a stall are applied',
     edit: inChannel(
       'lease',
-      'now < this.#refusesUntil || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now)',
+      'now < this.#refusalsEndAt(now) || this.#isSilentFor(this.#leaseMs * LOST_FACTOR, now)',
       'false',
     ),
     seeds: [91, 143],

@@ -1,0 +1,56 @@
+/** A write that the gate holds back through a stall is not taken for new, however long it is held. */
+import test, { type ExecutionContext } from 'ava';
+import { type CreateNodeOptions, createNode } from '../../lib/index.js';
+import { CLOSE } from '../../lib/wire/errors.js';
+import { post, TestSocket } from './running.js';
+
+const publishOf = (ref: number) => ({ type: 'publish', ref, messages: [{ channel: 'room', data: ref }] });
+
+/** After `stall`, the node is as it would be once it has stopped refusing. */
+async function start(t: ExecutionContext, optionsWith: (stall: () => void) => CreateNodeOptions) {
+  let wokeAt = 0;
+  const stall = (): void => {
+    wokeAt ||= performance.now();
+  };
+  const node = await createNode({ port: 0, authenticate: () => ({ user: 'ann' }), ...optionsWith(stall) });
+  t.teardown(() => node.close({ drain: false }));
+  node.core.channels.lease.isStale = (readAt) => readAt < wokeAt;
+  const stored = async () => (await node.history('room')).messages.map(({ data }) => data);
+  const open = () => new TestSocket(t, `${node.url}/v1/ws`).opened();
+  return { node, stall, stored, open };
+}
+
+for (const hook of ['authenticate', 'onPublish'] as const) {
+  test(`a request that waits for ${hook} is refused`, async (t) => {
+    const { node, stored } = await start(t, (stall) => ({
+      [hook]: async () => {
+        stall();
+        return { user: 'ann' };
+      },
+    }));
+    const publish = () => post(node, '/v1/publish', { channel: 'room', data: 1 });
+    t.like(await publish(), { body: { error: { code: 'copies' } } });
+    t.deepEqual(await stored(), []);
+    t.like(await publish(), { status: 200 });
+  });
+}
+
+test('a frame that waits for a hook is refused, and a later one is stored', async (t) => {
+  const { stored, open } = await start(t, (stall) => ({ onPublish: async () => stall() }));
+  const socket = await open();
+  socket.send(publishOf(1));
+  t.like(await socket.waitFor('error'), { ref: 1, error: { code: 'copies', retry: true } });
+  socket.send(publishOf(2));
+  await socket.waitFor('published');
+  t.deepEqual(await stored(), [2]);
+});
+
+test('a connection that waits for its quota is closed', async (t) => {
+  const { stall, stored, open } = await start(t, () => ({ userMessageRate: 2 }));
+  const socket = await open();
+  for (let ref = 1; ref <= 50; ref++) socket.send(publishOf(ref));
+  await socket.waitFor('published', 6);
+  stall();
+  t.is((await socket.waitForClose()).code, CLOSE.draining);
+  t.false((await stored()).includes(50));
+});
