@@ -8,6 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { isNewerLog } from '../../wire/log-name.js';
 import { COST } from '../slices.js';
 import type { Channel } from './channel.js';
+import type { SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import type { ChannelStore } from './store.js';
@@ -149,10 +150,15 @@ export class Retention {
     const isCrowded = slot.logs.length > LIMITS.slotLogsMax;
     // kept values and the census are only sent to a peer that lacks a log of their slot, so the newest log has to stay
     const written = slot.logs.filter(({ writer, end }) => writer !== null && end > 0);
-    const carrier = written.reduce((a, b) => (isNewerLog(b.id, a!.id) ? b : a), written[0]);
+    const carrier = written.reduce((a, b) => (isLater(b, a!) ? b : a), written[0]);
     for (const log of [...slot.logs]) {
       if (log === slot.own || log === carrier || log.count > 0) continue;
       if (isCrowded || now - log.emptySince >= emptyChannelTtlMs) this.#store.forgetLog(log);
     }
   }
+}
+
+/** Names give only the rough time. A reader that names the log which stays would not learn that a later one is gone. */
+function isLater(log: SlotLog, than: SlotLog): boolean {
+  return isNewerLog(log.id, than.id) || (!isNewerLog(than.id, log.id) && log.lastStamp > than.lastStamp);
 }
