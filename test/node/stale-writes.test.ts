@@ -1,8 +1,10 @@
-/** A write that the gate holds back through a stall is not taken for new, however long it is held. */
+/** A write that the gate holds back through a stall is not taken for new, and none is tried again for a caller that has gone. */
+import { request } from 'node:http';
+import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { type CreateNodeOptions, createNode } from '../../lib/index.js';
 import { CLOSE } from '../../lib/wire/errors.js';
-import { post, TestSocket } from './running.js';
+import { post, TestSocket, until } from './running.js';
 
 const publishOf = (ref: number) => ({ type: 'publish', ref, messages: [{ channel: 'room', data: ref }] });
 
@@ -53,4 +55,23 @@ test('a connection that waits for its quota is closed', async (t) => {
   stall();
   t.is((await socket.waitForClose()).code, CLOSE.draining);
   t.false((await stored()).includes(50));
+});
+
+test('a deletion is retried only while its caller waits', async (t) => {
+  const node = await createNode({ port: 0 });
+  t.teardown(() => node.close({ drain: false }));
+  let attempts = 0;
+  node.core.publish = ({ done }) => {
+    attempts++;
+    done({ ok: false, code: 'overloaded', message: '' });
+  };
+  const deletion = request(`${node.url}/v1/history/room`, { method: 'DELETE' }).on('error', () => undefined);
+  deletion.end();
+  await until(() => attempts >= 2);
+  deletion.destroy();
+  await until(() => node.stats.sockets === 0);
+  const before = attempts;
+  // longer than the longest wait between two attempts
+  await pause(1_500);
+  t.is(attempts, before);
 });

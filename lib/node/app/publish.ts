@@ -1,10 +1,11 @@
 /** Publishes and deletes messages for an app. Each request is retried with the same id for up to 30 seconds. */
 
+import type { Duplex } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import type { PublishedResult } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
-import { type ErrorCode, HalodError } from '../../wire/errors.js';
+import { HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { checkKeyOptions, KEY_FIELDS, type KeyFields, keyFieldsOf } from '../../wire/key-fields.js';
 import { kindOf } from '../../wire/message-kind.js';
@@ -70,19 +71,22 @@ export function publish(context: NodeContext, draft: Draft): Promise<PublishedRe
   return store(context, hasId ? draft : { ...draft, explicitId: context.random.name(ID_BYTES) });
 }
 
-/** Deletes the message with this id or, if `id` is null, all messages so far. `finalCode` is not retried. @throws HalodError */
+/**
+ * Deletes the message with this id or, if `id` is null, all messages so far. If it was asked for over a `connection`, the retries end
+ * when that closes, and `copies` is not retried, so that the caller learns at once that too few nodes are up. @throws HalodError
+ */
 export function deleteMessages(
   context: NodeContext,
   channel: string,
   id: string | null,
-  finalCode?: ErrorCode,
+  connection?: Duplex,
 ): Promise<PublishedResult> {
   if (id !== null) checkId(id);
   const explicitId = context.random.name(ID_BYTES);
-  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, finalCode);
+  return store(context, { ...draftOf(channel, id, {}), explicitId, kind: 'deletion' }, connection);
 }
 
-async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode): Promise<PublishedResult> {
+async function store(context: NodeContext, message: Draft, connection?: Duplex): Promise<PublishedResult> {
   const { channel } = message;
   const firstTriedAt = context.now();
   let mayBeStored = false;
@@ -94,9 +98,11 @@ async function store(context: NodeContext, message: Draft, finalCode?: ErrorCode
     const mustGiveUp =
       context.core.state === 'left' || context.now() + waitMs > firstTriedAt + TIMEOUTS.publishDeadlineMs;
     if (!error.retry) throw error;
-    if (error.code === finalCode || mustGiveUp) throw mayBeStored ? plainError('timeout') : error;
+    if ((connection !== undefined && error.code === 'copies') || mustGiveUp)
+      throw mayBeStored ? plainError('timeout') : error;
     mayBeStored ||= error.code === 'timeout';
     await delay(waitMs);
+    if (connection?.destroyed) throw plainError('timeout');
   }
 }
 

@@ -376,8 +376,7 @@ export class Router {
     const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
     if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
       throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
-    // the error `copies` is not retried, so that the caller learns at once that too few nodes are up, as with a publish
-    const { copies } = await deleteMessages(this.#context, channel, id, 'copies');
+    const { copies } = await deleteMessages(this.#context, channel, id, call.request.socket);
     this.#answer(call, () => JSON.stringify({ channel, id, copies }));
   }
 

@@ -61,7 +61,7 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
       context.authenticator.requireApp(access);
       const body = await readBody(request);
-      if (!queues.has(socket)) queues.set(socket, new CommandQueue({ access, context }));
+      if (!queues.has(socket)) queues.set(socket, new CommandQueue({ access, context, socket }));
       // in an object, so that the next call does not wait for it
       return { answer: callApi(method[1] ?? '', body, queues.get(socket)!) };
     };

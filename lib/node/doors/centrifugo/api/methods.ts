@@ -51,10 +51,10 @@ async function history(params: Params, { context }: Caller): Promise<string> {
   return toJson(await queryHistory(context, params.channel(), request));
 }
 
-async function removeHistory(params: Params, { context }: Caller): Promise<string> {
+async function removeHistory(params: Params, { context, socket }: Caller): Promise<string> {
   const channel = params.channel();
   if (!keepsHistory(context, channel)) throw new HalodError('not-acceptable', 'this channel keeps no history');
-  await deleteMessages(context, channel, null, 'copies');
+  await deleteMessages(context, channel, null, socket);
   return '{}';
 }
 

@@ -1,5 +1,7 @@
 /** Turns `publish` and `broadcast` into messages of halod. */
+
 import { createHash } from 'node:crypto';
+import type { Duplex } from 'node:stream';
 import { decodeStrictBase64 } from '../../../../wire/base64.js';
 import type { PublishItem, PublishOutcome } from '../../../../wire/client.js';
 import { HalodError } from '../../../../wire/errors.js';
@@ -16,6 +18,7 @@ import { type ApiReply, failure, replyJson } from './reply.js';
 export interface Caller {
   readonly access: Access;
   readonly context: NodeContext;
+  readonly socket: Duplex;
 }
 
 /** Keys that are a valid id as they are. */
