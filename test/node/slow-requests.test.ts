@@ -55,6 +55,7 @@ async function listen(t: ExecutionContext, certificate: Certificate | null = nul
     core: {
       permissions,
       slices: new Slices(() => {}),
+      channels: { lease: { isStale: () => false } },
       publish: (request: AppendRequest) => void publishes.push(request),
     },
     quotas: new Quotas(options, { stats, now: () => 0, warn: (text) => t.fail(text) }),
