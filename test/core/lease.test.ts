@@ -57,7 +57,7 @@ test('an owner that wakes refuses what has waited, and answers reads only with w
   t.is(codeOf(late.result!), 'copies');
 });
 
-test('a node that wakes carries out no revocation, and no change of a group, that has waited', (t) => {
+test('after a stall, a node refuses queued revocations and group changes', (t) => {
   const { cluster, owner, other } = withOwner();
   const outcomes: boolean[] = [];
   const put = (node: TestNode, group: string) => {
@@ -89,7 +89,7 @@ test('a node that wakes carries out no revocation, and no change of a group, tha
   t.deepEqual(names, { ok: true, value: ['stays'] });
 });
 
-test('a node that wakes refuses until it has been idle, but a busy one not for ever', (t) => {
+test('after a stall, a node refuses writes until it is idle, for at most ten seconds', (t) => {
   for (const [idleAfterMs, acceptsAfterMs] of [
     [2_000, 2_300],
     [Number.POSITIVE_INFINITY, 10_300],

@@ -199,7 +199,10 @@ export class Copies {
     return this.livePeers().every(({ isUp }) => isUp);
   }
 
-  /** How many peers have to confirm this node's lease. None if too few are running to commit without it. One that joins may not know them all yet. */
+  /**
+   * How many peers have to confirm this node's lease. None if too few are running to commit without it. A joining node may not
+   * know all members yet, so it needs at least one if any is running.
+   */
   get witnessesNeeded(): number {
     const members = this.#table?.members ?? [];
     const running = members.filter(({ id }) => id !== this.self.id && !this.#isRefusing(id));

@@ -17,7 +17,7 @@ const SPARE_PEERS = 8;
 export const LOST_FACTOR = 1.5;
 /** After a stall or a cut, it takes at least this long to read the requests that have waited in sockets. */
 export const WAITING_REQUESTS_MS = 250;
-/** It takes until the process is idle, because Node accepts only one connection in each turn. But a busy one may never be. */
+/** Node accepts one connection per turn, so refusals last until the process is idle. This limits them if it never is. */
 const WAITING_REQUESTS_MS_MAX = 10_000;
 
 export interface LeasePorts {

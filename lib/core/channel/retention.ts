@@ -158,7 +158,7 @@ export class Retention {
   }
 }
 
-/** Names give only the rough time. A reader that names the log which stays would not learn that a later one is gone. */
+/** Log names are only precise to ten minutes, so stamps break ties. If the older log were kept, its readers would get no gap. */
 function isLater(log: SlotLog, than: SlotLog): boolean {
   return isNewerLog(log.id, than.id) || (!isNewerLog(than.id, log.id) && log.lastStamp > than.lastStamp);
 }
