@@ -1,6 +1,6 @@
 /** Settings of V8's garbage collector for a process that is only a node. An app that embeds a node keeps its own. */
 import { availableParallelism } from 'node:os';
-import { PerformanceObserver } from 'node:perf_hooks';
+import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 /**
@@ -8,6 +8,13 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
  * twice this size, and then runs one major GC after the other, because it wants that much room in the old generation too.
  */
 const SEMI_SPACE_MIB = 32;
+/**
+ * V8 lets the old generation grow by as little as a tenth between major GCs, but begins the next one while there is still room for
+ * the young generation. So a small heap gets this much room, or it would be collected several times a second under load.
+ */
+const OLD_GROWTH_MIB = 3 * SEMI_SPACE_MIB;
+/** Below the minimum the heap is so large that a tenth is enough. The maximum is V8's own. */
+const GROWTH_PERCENT = { min: 25, max: 300 } as const;
 
 export function tuneGarbageCollector(): void {
   // After one slow moment V8 takes messages in flight for long-lived, and creates them in the old generation from then on.
@@ -15,7 +22,24 @@ export function tuneGarbageCollector(): void {
   // Without a spare core, a collection waits for its helper threads.
   if (availableParallelism() <= 2) setFlagsFromString('--no-parallel-scavenge');
   const isChosenByOperator = /semi[-_]space/.test(`${process.execArgv} ${process.env['NODE_OPTIONS']}`);
-  if (!isChosenByOperator) steerSemiSpace();
+  if (isChosenByOperator) return;
+  steerSemiSpace();
+  steerOldSpace();
+}
+
+/** V8 only takes a share of the size, which it reads at the end of each major GC. */
+function steerOldSpace(): void {
+  const update = (): void => {
+    const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));
+    const mib = spaces.reduce((sum, { space_used_size }) => sum + space_used_size, 0) / 2 ** 20;
+    const percent = Math.min(GROWTH_PERCENT.max, Math.ceil((100 * OLD_GROWTH_MIB) / mib));
+    setFlagsFromString(`--heap-growing-percent=${percent < GROWTH_PERCENT.min ? 0 : percent}`);
+  };
+  update();
+  new PerformanceObserver((list) => {
+    const kinds = list.getEntries().map((entry) => (entry as { detail?: NodeGCPerformanceDetail }).detail?.kind);
+    if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) update();
+  }).observe({ entryTypes: ['gc'] });
 }
 
 /** V8 reads the maximum only when the process starts, but the factor each time the space grows. */
