@@ -1,4 +1,4 @@
-/** `halod start` grows the young generation to 32 MiB in one step and caps it there. */
+/** `halod start` grows the young generation to 32 MiB in one step and caps it there, and gives the old one room. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -23,4 +23,37 @@ test('the young generation is capped at 32 MiB even when many objects survive', 
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', PROGRAM]);
   // V8 chooses a lower maximum on a machine with little memory, and in Node 20
   t.true(Number(stdout) > 2 && Number(stdout) <= 32, stdout);
+});
+
+const STEADY_LOAD = `
+  import { constants, PerformanceObserver } from 'node:perf_hooks';
+  import { setImmediate } from 'node:timers/promises';
+  import { tuneGarbageCollector } from '${new URL('../../lib/cli/garbage-collector.js', import.meta.url)}';
+  tuneGarbageCollector();
+  const kept = [];
+  async function work(turns, keptInEach) {
+    for (let turn = 0; turn < turns; turn++) {
+      for (let i = 0; i < keptInEach; i++) kept.push({ i });
+      globalThis.garbage = Array.from({ length: 5_000 }, (_, i) => ({ i }));
+      await setImmediate();
+    }
+  }
+  await work(100, 5_000);
+  gc();
+  // after a time in which little survives, V8 would choose its least growth
+  await work(3_000, 1);
+  gc();
+  await work(10, 1);
+  let majors = 0;
+  new PerformanceObserver((list) => {
+    majors += list.getEntries().filter(({ detail }) => detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR).length;
+  }).observe({ entryTypes: ['gc'] });
+  await work(3_000, 100);
+  console.log(majors);
+`;
+
+test('a small heap can grow by half without a major collection', async (t) => {
+  const options = ['--expose-gc', '--input-type=module', '--eval', STEADY_LOAD];
+  const { stdout } = await promisify(execFile)(process.execPath, options);
+  t.is(Number(stdout), 0);
 });
