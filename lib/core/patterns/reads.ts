@@ -12,7 +12,7 @@ import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import type { ClusterClock } from '../clock.js';
 import { COST } from '../slices.js';
-import { ASK_AGAIN, NO_ANSWER, type PatternRequests, type RequestParts } from './requests.js';
+import { ASK_AGAIN, NO_ANSWER, type PatternRequests, RETRY_MS, type RequestParts } from './requests.js';
 import { Selection } from './selection.js';
 import { PatternStream } from './stream.js';
 
@@ -23,6 +23,8 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
+/** A round costs a frame to and from every node. So after a burst of them, a stream with many readers makes one in this time. */
+const ROUNDS = { burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
@@ -72,6 +74,9 @@ interface Served {
   usedAt: number;
   /** It has had a read that is not `isAlone`. */
   isShared: boolean;
+  /** When its rounds so far would have ended at the pace of `ROUNDS`. */
+  pacedUntil: number;
+  isResting: boolean;
 }
 
 /** All that reads one selection. */
@@ -216,7 +221,15 @@ export class PatternReads {
       clusterBeganAt: clock.beganAt * STAMPS_PER_MS,
       onRoundEnded: (error) => this.#onRoundEnded(served, error),
     });
-    const served: Served = { stream, readers, reads: new Set(), usedAt: slices.now, isShared: false };
+    const served: Served = {
+      stream,
+      readers,
+      reads: new Set(),
+      usedAt: slices.now,
+      isShared: false,
+      pacedUntil: 0,
+      isResting: false,
+    };
     readers.served.add(served);
     this.#served.set(stream.id, served);
     return served;
@@ -257,18 +270,35 @@ export class PatternReads {
       read.answer({ ok: true, value: page });
       yield COST.send + page.items.length * COST.glance;
     }
-    if (reads.size === 0) return;
+    if (reads.size === 0 || stream.roundsBegun > stream.roundsDone) return;
     const { window } = stream;
     const places = [...reads].flatMap(({ after }) => after ?? []);
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
+    if (served.isShared && !(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     window?.trim(
       bytesMax,
       places.reduce((a, b) => (isEarlier(b, a) ? b : a), placeAfter(window.upTo)),
     );
     stream.pull(wantsItems);
+  }
+
+  /** Counts the next round, or returns true and serves the stream again later. */
+  #mustRest(served: Served): boolean {
+    const { now } = this.#parts.slices;
+    if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
+      served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
+      return false;
+    }
+    if (!served.isResting)
+      this.#requests.later(() => {
+        served.isResting = false;
+        this.#schedule(served.readers);
+      });
+    served.isResting = true;
+    return true;
   }
 
   /** Null if the read has to wait. */

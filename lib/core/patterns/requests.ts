@@ -30,7 +30,7 @@ export type AnswerTo<R extends PatternRequest> = PatternMessageOf<(typeof ANSWER
 
 /** The caller should ask again after `RETRY_MS`, because a table or a link has changed. */
 export const ASK_AGAIN = plainError('moved').toBody();
-const RETRY_MS = 25;
+export const RETRY_MS = 25;
 export const NO_ANSWER = new HalodError(
   'timeout',
   'a node does not answer, or cannot confirm yet what it holds',
