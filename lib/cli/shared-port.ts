@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { acceptBacklog } from '../node/accept-backlog.js';
 import { bareAddress } from '../node/listen-url.js';
 import { LIMITS } from '../wire/limits.js';
 
@@ -29,8 +29,8 @@ export class SharedPort<W> {
   readonly #waiting: Waiting[] = [];
   #ranAt = performance.now();
   readonly #stallTimer = setInterval(() => void this.#dropBacklogIfStalled(), STALL_CHECK_MS).unref();
-  /** How many connections were closed since the last stall; null once the system has no more of those. */
-  #dropped: number | null = null;
+  /** The number of stalls from which connections may still be in the system's backlog. */
+  #stalls = 0;
   #listening: Promise<unknown> | null = null;
 
   constructor(give: (worker: W, socket: Socket) => void) {
@@ -85,23 +85,18 @@ export class SharedPort<W> {
 
   #onConnection(socket: Socket): void {
     void this.#dropBacklogIfStalled();
-    if (this.#dropped !== null) this.#dropped++;
-    if (this.#dropped !== null || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
+    if (this.#stalls > 0 || this.#waiting.length >= LIMITS.listenBacklog) return void socket.destroy();
     this.#waiting.push({ socket, since: performance.now() });
     this.#distribute();
   }
 
-  /** Node accepts one connection in each turn, so those that came during a stall are gone after a turn without one. */
   async #dropBacklogIfStalled(): Promise<void> {
     const stalledMs = performance.now() - this.#ranAt;
     this.#ranAt += stalledMs;
     if (stalledMs <= WAIT_MS_MAX) return;
-    const isDropping = this.#dropped !== null;
-    this.#dropped = 0;
-    if (isDropping) return;
-    for (let before = -1; this.#dropped !== before && this.#dropped <= LIMITS.listenBacklog; await nextTurn())
-      before = this.#dropped;
-    this.#dropped = null;
+    this.#stalls++;
+    await acceptBacklog(this.#server);
+    this.#stalls--;
   }
 
   #distribute(): void {

@@ -2,9 +2,9 @@
 import { createServer, type IncomingMessage, type Server } from 'node:http';
 import { type AddressInfo, createServer as createNetServer, type Server as NetServer, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
+import { acceptBacklog } from '../accept-backlog.js';
 import { bareAddress, listenUrl } from '../listen-url.js';
 import type { Stats } from '../stats.js';
 import type { Certificate } from '../tls/certificate.js';
@@ -115,19 +115,15 @@ export class HttpListener {
   }
 
   /**
-   * Closes the port. The system resets the connections that still wait in its backlog, and Node accepts only one per turn, so
-   * these are accepted first. Meanwhile requests wait, because each answer would make its client open the next connection.
+   * Closes the port. The system resets the connections that still wait in its backlog, so these are accepted first.
+   * Meanwhile requests wait, because each answer would make its client open the next connection.
    */
   async stopAccepting(): Promise<void> {
     if (this.#delayed !== null) return;
-    const server = this.#netServer;
     const delayed: (() => void)[] = [];
     this.#delayed = delayed;
-    let accepted = 0;
-    const count = (): void => void accepted++;
-    server.on('connection', count);
-    for (let before = -1; accepted > before && accepted < LIMITS.listenBacklog; await nextTurn()) before = accepted;
-    server.off('connection', count).close();
+    await acceptBacklog(this.#netServer);
+    this.#netServer.close();
     this.#closeIdle();
     this.#delayed = null;
     for (const handle of delayed) handle();
