@@ -18,7 +18,6 @@ const PATIENCE_MS = 3_000;
 const DISCONNECT_AFTER_MS = 5_000;
 
 const NO_CLUSTER = new HalodError('starting', 'this node waits for the other nodes of its cluster');
-const NO_LINK = new HalodError('unavailable', 'this node cannot reach the node that owns a subscribed channel');
 const NO_COPIES = new HalodError('copies', 'too few nodes are up to confirm what a subscribed channel holds');
 
 export class Reachability {
@@ -43,7 +42,7 @@ export class Reachability {
     const cutOff = this.#findCutOff(now);
     if (table.members.length === 0 && now - this.#startedAt >= PATIENCE_MS) this.#tell(() => true, NO_CLUSTER, now);
     else if (cutOff.size > 0)
-      this.#tell(({ channel }) => cutOff.has(table.ownerOf(table.slotOf(channel))!), NO_LINK, now);
+      this.#tell(({ channel }) => cutOff.has(table.ownerOf(table.slotOf(channel))!), noLinkTo(cutOff), now);
     else if (this.#parts.channels.copies.refusesPublishes)
       this.#tell(({ hasStarted, attachedAt }) => !hasStarted && now - attachedAt >= PATIENCE_MS, NO_COPIES, now);
     else this.#toldAt.clear();
@@ -90,4 +89,9 @@ export class Reachability {
     }
     this.#isTelling = false;
   }
+}
+
+function noLinkTo(owners: ReadonlySet<NodeId>): HalodError {
+  const ids = [...owners].slice(0, 3).join(' or ');
+  return new HalodError('unavailable', `this node cannot reach the node that owns a subscribed channel: ${ids}`);
 }
