@@ -1,5 +1,7 @@
 /** An owner that may have been replaced neither reads nor writes. */
 import test from 'ava';
+import { PeerNetwork } from '../../lib/core/peer-network.js';
+import { GROUP_PREFIX } from '../../lib/wire/groups.js';
 import type { TestNode } from './cluster.js';
 import { codeOf, KeyedCluster } from './keyed-cluster.js';
 
@@ -87,6 +89,21 @@ test('after a stall, a node refuses queued revocations and group changes', (t) =
   );
   cluster.run(500);
   t.deepEqual(names, { ok: true, value: ['stays'] });
+});
+
+test('a change of a group that may have waited in a link counts only if its caller sends it again', (t) => {
+  const { cluster } = withOwner();
+  const caller = cluster.live.find((node) => node !== cluster.ownerOf(`${GROUP_PREFIX}work`))!;
+  const settings = { choice: { names: ['room'], isLiteral: true }, leaseMs: 0 };
+  const outcomes: boolean[] = [];
+  const { wasAway } = PeerNetwork.prototype;
+  PeerNetwork.prototype.wasAway = (peer) => peer === caller.core.id;
+  caller.core.many(({ groupCalls }) => groupCalls.put('work', settings, ({ ok }) => outcomes.push(ok)), cluster.now);
+  cluster.run(1_000);
+  PeerNetwork.prototype.wasAway = wasAway;
+  t.deepEqual(outcomes, []);
+  cluster.run(1_000);
+  t.deepEqual(outcomes, [true]);
 });
 
 test('after a stall, a node refuses writes until it is idle, for at most ten seconds', (t) => {

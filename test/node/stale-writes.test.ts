@@ -1,7 +1,9 @@
 /** A write that the gate holds back through a stall is not taken for new, and none is tried again for a caller that has gone. */
+import { once } from 'node:events';
 import { request } from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
+import { WebSocket } from 'ws';
 import { type CreateNodeOptions, createNode } from '../../lib/index.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { post, TestSocket, until } from './running.js';
@@ -55,6 +57,29 @@ test('a connection that waits for its quota is closed', async (t) => {
   stall();
   t.is((await socket.waitForClose()).code, CLOSE.draining);
   t.false((await stored()).includes(50));
+});
+
+test('commands that wait with the first frame for its token are dropped', async (t) => {
+  const { node, stored } = await start(t, (stall) => ({
+    authenticate: async () => {
+      await pause(1);
+      stall();
+      return { user: 'ann' };
+    },
+    centrifugo: true,
+  }));
+  const socket = new WebSocket(`${node.url.replace('http', 'ws')}/connection/websocket`);
+  await once(socket, 'open');
+  socket.send('{"id":1,"connect":{}}\n{"id":2,"publish":{"channel":"room","data":1}}');
+  const [, reason] = await once(socket, 'close');
+  t.is(String(reason), 'shutdown');
+  t.deepEqual(await stored(), []);
+});
+
+test('a kick is refused right after a stall', async (t) => {
+  const { node } = await start(t, () => ({}));
+  node.core.channels.lease.isStale = () => true;
+  await t.throwsAsync(node.kick('ann', 'room'), { code: 'unavailable' });
 });
 
 test('a deletion is retried only while its caller waits', async (t) => {
