@@ -7,7 +7,7 @@ import type { Timeline } from './timeline.js';
 
 /** A write without an answer may take its place this long after its caller has given up, because a node retries for 10 s. */
 export const LATE_MS = 12_000;
-/** docs/guarantees.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
+/** docs/faults.md: a node may still store an attempt that has waited through a shorter stall or cut than this. */
 const STALL_MS = 4_000;
 /** Nodes that cannot reach each other order their writes by clocks that differ this much. */
 const SKEW_MS = 150;
@@ -17,9 +17,9 @@ const FOLLOW_MS = 8_000;
 export const RETURN_MS = 45_000;
 /** docs/state.md: the keys of such users come back for up to an hour. */
 const HIDDEN_MS = 3_600_000;
-/** docs/guarantees.md: an empty channel is forgotten after a day, and its clearing with it. */
+/** docs/faults.md: an empty channel is forgotten after a day, and its clearing with it. */
 export const CHANNEL_KEPT_MS = 86_400_000;
-/** docs/guarantees.md: a removal outranks the values that only absent nodes have for a week. */
+/** docs/faults.md: a removal outranks the values that only absent nodes have for a week. */
 const TOMBSTONE_MS = 7 * 86_400_000;
 /** What an entry takes besides its data, at most. */
 const ENTRY_BYTES = 200;

@@ -331,7 +331,7 @@ class Judge {
     }
   }
 
-  /** docs/guarantees.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
+  /** docs/faults.md: an empty channel is forgotten after a day, which may begin before a reader is back from a fault. */
   #mayBeForgottenUnread({ calledAt, returnedAt }: Write): boolean {
     const isBackBy = returnedAt + (this.#timeline.isCalm(calledAt - RETURN_MS, calledAt) ? 0 : RETURN_MS);
     return this.#timeline.hasOutageOf(CHANNEL_KEPT_MS, calledAt, isBackBy);
