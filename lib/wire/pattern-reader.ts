@@ -14,6 +14,8 @@ import { remember } from './remember.js';
 /** Pages that may wait for the application. */
 const PAGES_MAX = 8;
 const RETRY_MS = 1_000;
+/** How long other events may be held up by a message that has no receiver, before the application gets a warning. */
+const UNCLAIMED_MS = 5_000;
 /** After a split of the cluster a message may come twice. This many recent ones are recognised. */
 const RECENT_MAX = 4_096;
 
@@ -55,6 +57,7 @@ export class PatternReader {
   /** With `start`: the position at which the subscription began. It asked only for what is kept, so earlier gaps are no errors. */
   #startedAt: string | undefined;
   #askedAt = Number.NEGATIVE_INFINITY;
+  #unclaimedTimer: ReturnType<typeof setTimeout> | undefined;
   #hasEnded = false;
   #error: Error | undefined;
 
@@ -78,6 +81,7 @@ export class PatternReader {
     // after the application has closed the subscription, a failed request no longer concerns it
     const error = this.#progress.closed ? undefined : cause;
     this.#hasEnded = true;
+    clearTimeout(this.#unclaimedTimer);
     this.#progress.closed = true;
     this.#error = error;
     if (error && !this.#host.emit('error', error) && this.#loops.size === 0) warnUnheard(error, this.#progress.match);
@@ -170,6 +174,7 @@ export class PatternReader {
       }
       for (const item of itemsOf(page)) {
         const event = this.#eventOf(item);
+        if (event === 'message' && !this.#hasReceiver) this.#warnIfUnclaimed();
         while (event && !progress.closed && !this.#isReadyFor(event)) await this.#sleep();
         if (progress.closed) return;
         progress.position = item.position;
@@ -197,7 +202,20 @@ export class PatternReader {
   #isReadyFor(event: ItemEvent): boolean {
     for (const { take } of this.#loops) if (!take) return false;
     const needsNoReceiver = event !== 'message' && (event !== 'gap' || this.#host.hasListener('gap'));
-    return needsNoReceiver || this.#loops.size > 0 || this.#host.hasListener('message');
+    return needsNoReceiver || this.#hasReceiver;
+  }
+
+  get #hasReceiver(): boolean {
+    return this.#loops.size > 0 || this.#host.hasListener('message');
+  }
+
+  #warnIfUnclaimed(): void {
+    this.#unclaimedTimer ??= setTimeout(() => {
+      const waiting = (['edited', 'deleted', 'ended'] as const).find((event) => this.#host.hasListener(event));
+      if (waiting === undefined || this.#hasReceiver) return;
+      const text = `the event ${waiting} waits behind a message that nobody takes; add a listener for message, or a loop`;
+      warnUnheard(new Error(text), this.#progress.match);
+    }, UNCLAIMED_MS);
   }
 
   #emit(event: ItemEvent, message: WireMessage): void {

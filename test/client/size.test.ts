@@ -84,11 +84,11 @@ for (const [what, part, bytesMax] of [
   });
 }
 
-test('bundled into one file, the client is smaller than 25 kB with its transports, and than 33.5 kB with everything', async (t) => {
+test('bundled into one file, the client is smaller than 25 kB with its transports, and than 34 kB with everything', async (t) => {
   const [withHttp, whole] = [await sizesOf(CLIENT, [PARTS.http], false), await sizesOf(CLIENT, undefined, false)];
   t.log(`${withHttp.first} and ${whole.first} bytes`);
   t.true(withHttp.first < 25_000);
-  t.true(whole.first < 33_500);
+  t.true(whole.first < 34_000);
 });
 
 test('the React hooks add less than 2.75 kB, and less than 3.25 kB with `useChannelState`', async (t) => {
