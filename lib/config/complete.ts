@@ -30,7 +30,8 @@ export function completeOptions(
     const spec = OPTIONS.find((candidate) => candidate.key === key);
     if (!spec) {
       const names = [...OPTIONS.map((known) => known.key), ...otherNames];
-      throw new OptionError(key, `unknown option ${key}${suggestion(key, names)}`);
+      const help = key === 'keyAge' ? `; it belongs in a rule: channels: { '*': { keyAge } }` : suggestion(key, names);
+      throw new OptionError(key, `unknown option ${key}${help}`);
     }
     // '' means no secret, as for a variable that is not set. In an app's server that could leave the node open to everyone.
     if (value === '' && spec.kind.type === 'secrets' && !appIdentifiesClients) continue;

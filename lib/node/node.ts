@@ -22,6 +22,7 @@ import { linkSecrets, localNode } from './core-options.js';
 import { DirectUrls } from './direct-urls.js';
 import { type Embedding, sharesPort } from './embedding.js';
 import { type CloseOptions, whenLeft, whenServing } from './events.js';
+import { hiddenRules } from './hidden-rules.js';
 import { Listeners } from './http/listeners.js';
 import { sharePort } from './http/shared-port.js';
 import { type Identity, idOfKey, loadIdentity, verifySignature } from './identity.js';
@@ -206,6 +207,7 @@ export class Node extends AppCalls {
         onFailure: (error) => this.#onFailure(error),
       });
       await this.#accessControl.start();
+      for (const text of hiddenRules(options.channels)) this.#warnings.warn(text);
       this.#context = this.#createContext();
       if (options.sources.length > 0) {
         const { Sources } = await import('./sources/sources.js');

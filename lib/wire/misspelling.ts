@@ -35,6 +35,10 @@ function shortened(name: string, count: number): string[] {
   return [name, ...[...name].flatMap((_, i) => shortened(name.slice(0, i) + name.slice(i + 1), count - 1))];
 }
 
+/** Other systems take a lifetime with each call. */
+const EXPIRY = /^(?:keyAge|ttl)$/;
+const EXPIRY_ADVICE = 'set keyAge or historyAge for these channels, in the option channels of the nodes';
+
 /** Each unknown option is checked only once, and at most `SEEN_MAX` are checked in all. */
 const seen = new Set<string>();
 const SEEN_MAX = 1_000;
@@ -48,7 +52,7 @@ export function warnOfMisspellings(names: readonly string[], known: readonly str
     if (known.includes(name) || seen.has(name + known) || seen.size >= SEEN_MAX) continue;
     seen.add(name + known);
     const meant = meantName(name, known);
-    const help = meant === undefined ? advice : `did you mean ${meant}?`;
+    const help = meant === undefined ? (EXPIRY.test(name) ? EXPIRY_ADVICE : advice) : `did you mean ${meant}?`;
     if (help !== undefined) console.warn('halod: %s', `the option ${name} is ignored; ${help}`);
   }
 }

@@ -70,7 +70,11 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   const channel = store.channel(name);
   if (channel === undefined) return NO_MESSAGE;
   const address = findMessage(store, channel, id, user);
-  if (address === undefined) return findMessage(store, channel, id) === undefined ? NO_MESSAGE : NOT_OWN;
+  if (address === undefined && findMessage(store, channel, id) !== undefined) return NOT_OWN;
+  if (address === undefined) {
+    const edited = idEditedBy(store, channel, id) ?? id;
+    return edited === id ? NO_MESSAGE : refusal('not-found', `this is the id of an edit; edit its message, ${edited}`);
+  }
   const message = store.entryAt(channel, address);
   if (message.isErased) return WAS_DELETED;
   return message.tagged?.key === undefined ? null : NOT_EDITABLE;

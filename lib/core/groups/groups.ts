@@ -49,12 +49,12 @@ export class Groups {
   ): void {
     const { requests } = this.#ports;
     const existing = storage.read();
-    if (existing !== null && new Selection(existing.settings.choice).key !== new Selection(choice).key)
-      return requests.refuse(
-        from,
-        req,
-        new HalodError('exists', `the group ${group} reads other channels; delete it first`),
-      );
+    if (existing !== null && new Selection(existing.settings.choice).key !== new Selection(choice).key) {
+      const [first, ...more] = existing.settings.choice.names;
+      const reads = more.length === 0 ? first : `${first} and ${more.length} more`;
+      const text = `the group ${group} reads other channels (${reads}); delete it first`;
+      return requests.refuse(from, req, new HalodError('exists', text));
+    }
     const ledger = { upTo: after, open: [], leases: [], setAside: 0 };
     const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? USUAL_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet

@@ -186,7 +186,11 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   }
 
   /** Deletes all messages of the channel. @throws HalodError */
-  async deleteHistory(channel: string): Promise<void> {
+  deleteHistory(channel: string): Promise<void>;
+  async deleteHistory(channel: string, id?: unknown): Promise<void> {
+    // `forEach` passes an index, or the channel again
+    if (typeof id === 'string' && id !== channel)
+      throw new HalodError('bad-request', 'deleteHistory deletes all messages; for one, call deleteMessage');
     await this.#ready;
     await deleteMessages(this.context, channel, null);
   }

@@ -1,0 +1,14 @@
+/** Finds the rules of the option `channels` that never apply, because an earlier pattern matches all of their channels. */
+import { readChannelPatterns } from '../config/channel-rules.js';
+import type { ChannelPatterns } from '../config/options.js';
+import { matches } from '../core/pattern.js';
+
+/** A warning for each. */
+export function hiddenRules(patterns: ChannelPatterns): string[] {
+  const rules = readChannelPatterns(patterns);
+  return rules.flatMap(({ pattern, ...options }, i) => {
+    const earlier = rules.slice(0, i).find((rule) => matches(rule.pattern, pattern));
+    if (earlier === undefined || Object.keys(options).length === 0) return [];
+    return `--channels: the rule for ${pattern} never applies, because ${earlier.pattern} comes first; put it before that`;
+  });
+}
