@@ -215,3 +215,11 @@ test('many readers of a busy pattern share few rounds, and none waits for long',
   t.true(longestMs <= 50, `${longestMs} ms`);
   t.true(readers.every(({ count }) => count >= 190));
 });
+
+test('the rounds of a single reader are not paced', (t) => {
+  const cluster = new PatternCluster(3);
+  const { position } = cluster.read('order:*', 'now');
+  const began = cluster.now;
+  for (const _ of numbers(40)) cluster.read('order:*', position);
+  t.true(cluster.now - began < 500, `${cluster.now - began} ms`);
+});

@@ -23,8 +23,8 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/** A round costs a frame to and from every node. So after a burst of them, a stream with many readers makes one in this time. */
-const ROUNDS = { burst: 4, everyMs: RETRY_MS } as const;
+/** A round costs a frame to and from every node. So a stream with this many readers makes one in this time, after a burst. */
+const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
@@ -74,8 +74,8 @@ interface Served {
   usedAt: number;
   /** It has had a read that is not `isAlone`. */
   isShared: boolean;
-  /** When its rounds so far would have ended at the pace of `ROUNDS`. */
-  pacedUntil: number;
+  /** When its rounds so far would have ended at the pace of `ROUNDS`; null until it has had enough readers at once. */
+  pacedUntil: number | null;
   isResting: boolean;
 }
 
@@ -196,6 +196,7 @@ export class PatternReads {
       parked.delete(read);
       at.reads.add(read);
       at.isShared ||= !read.isAlone && !read.isNow;
+      if (at.isShared && at.reads.size >= ROUNDS.readers) at.pacedUntil ??= 0;
     };
     // the stream that is furthest on comes first, so that those behind it lose their readers
     const streams = [...served].sort((a, b) => (b.stream.window?.upTo ?? 0) - (a.stream.window?.upTo ?? 0));
@@ -227,7 +228,7 @@ export class PatternReads {
       reads: new Set(),
       usedAt: slices.now,
       isShared: false,
-      pacedUntil: 0,
+      pacedUntil: null,
       isResting: false,
     };
     readers.served.add(served);
@@ -276,7 +277,7 @@ export class PatternReads {
     const needsRound = [...reads].some(({ round, isNow }) => isNow || round > stream.roundsDone);
     if (!needsRound && !stream.hasNews) return;
     const wantsItems = places.length < reads.size || places.some((place) => !window?.hasAfter(place));
-    if (served.isShared && !(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
+    if (!(wantsItems && stream.isCatchingUp) && this.#mustRest(served)) return;
     const bytesMax = served.isShared ? Math.min(WINDOW_BYTES.each, WINDOW_BYTES.all / this.#served.size) : 0;
     window?.trim(
       bytesMax,
@@ -288,6 +289,7 @@ export class PatternReads {
   /** Counts the next round, or returns true and serves the stream again later. */
   #mustRest(served: Served): boolean {
     const { now } = this.#parts.slices;
+    if (served.pacedUntil === null) return false;
     if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
       served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
       return false;
