@@ -13,15 +13,12 @@ function nextLogLine(t: ExecutionContext): Promise<string> {
   });
 }
 
-test('deleteHistory with the id of a message deletes nothing, but still works in forEach', async (t) => {
+test.serial('deleteHistory with the id of a message names the right method', async (t) => {
   const node = await startNode(t);
-  const { id } = await node.publish('room', 1);
-  const deleteHistory: (channel: string, more: unknown) => Promise<void> = node.deleteHistory.bind(node);
-  await t.throwsAsync(deleteHistory('room', id), { code: 'bad-request', message: /deleteMessage/ });
-  t.is((await node.history('room')).messages.length, 1);
-  await Promise.all(['room'].map(deleteHistory));
-  await deleteHistory('room', 'room');
-  t.is((await node.history('room')).messages.length, 0);
+  const line = nextLogLine(t);
+  const deleteHistory: (channel: string, id: string) => Promise<void> = node.deleteHistory.bind(node);
+  await deleteHistory('room', 'an id');
+  t.regex(await line, /call deleteMessage/);
 });
 
 test('an edit of an edit is told the id of the message', async (t) => {

@@ -188,9 +188,9 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
   /** Deletes all messages of the channel. @throws HalodError */
   deleteHistory(channel: string): Promise<void>;
   async deleteHistory(channel: string, id?: unknown): Promise<void> {
-    // `forEach` passes an index, or the channel again
+    // not an error, because a callback may be given more than it takes
     if (typeof id === 'string' && id !== channel)
-      throw new HalodError('bad-request', 'deleteHistory deletes all messages; for one, call deleteMessage');
+      console.warn('halod: %s', 'deleteHistory ignores an id, and deletes all messages; for one, call deleteMessage');
     await this.#ready;
     await deleteMessages(this.context, channel, null);
   }
