@@ -95,6 +95,18 @@ test('a key expires `keyAge` after it was last set, also under a new owner, and 
   );
 });
 
+test('a value that arrives when it has already expired, as from a node that was away, goes at once', (t) => {
+  const cluster = new KeyedCluster(3, { keyLimits: [{ pattern: '*', keys: 100, keyAge: 50_000 }] });
+  cluster.set('first', 1);
+  const { version } = cluster.ownerOf('room').core.channels.store.keys.of('room')!.newestOf('first')!;
+  cluster.run(45_000);
+  cluster.set('new', 1);
+  cluster.run(10_000);
+  cluster.set('late', 1, { version });
+  cluster.run(2_000);
+  t.deepEqual(cluster.state(), { new: 1 });
+});
+
 for (const [limit, options, warning] of [
   ['memory', { historyBytesPerNode: 200_000 }, /^keys take 7\d % of their memory/],
   ['channel', { keyLimits: [{ pattern: '*', keys: 100 }] }, /^the channel "room" has 7\d of its 100 keys/],

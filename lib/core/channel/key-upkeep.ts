@@ -25,8 +25,6 @@ const USERS_RETURN_MS = 30_000;
 const HIDDEN_MS_MAX = 3_600_000;
 /** A dispute is settled when the entries that came with its cause have surely arrived too. */
 const DISPUTE_WAIT_MS = 1_000;
-/** Keys with an age are checked at least this often, because an older value may arrive from another node. */
-const EXPIRY_CHECK_MS = 60_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
@@ -45,7 +43,6 @@ export class KeyUpkeep {
   readonly #owner: Owner;
   readonly #ports: UpkeepPorts;
   readonly #run: (budget: number) => void;
-  readonly #nextExpiryAt = new WeakMap<Keys, number>();
   #warnAt = 0;
   #lackedEntriesAt = Number.NEGATIVE_INFINITY;
 
@@ -174,19 +171,20 @@ export class KeyUpkeep {
 
   *#removeExpired(keys: Keys): Generator<number, void> {
     yield COST.check;
-    if (this.#now < (this.#nextExpiryAt.get(keys) ?? 0)) return;
-    const ageMs = keys.limits.keyAge!;
-    let waitMs = Math.min(ageMs, EXPIRY_CHECK_MS);
+    const hasExpired = (version: string): boolean => this.#ageOf(stampOfVersion(version)) >= keys.limits.keyAge!;
+    const { oldestVersion, channel } = keys;
+    if (oldestVersion === null || !hasExpired(oldestVersion) || !this.#ports.isReadable(channel)) return;
+    keys.forgetOldestVersion();
     for (const value of keys.newerThan('')) {
-      if (!this.#ports.isReadable(keys.channel)) return;
-      const leftMs = ageMs - this.#ageOf(stampOfVersion(value.version));
-      if (value.length > 0) waitMs = Math.min(waitMs, leftMs);
-      if (value.length > 0 && leftMs > 0) break;
-      const isDue = value.length > 0 && this.#isNewest(keys, value);
+      const { length, version } = value;
+      const isLast = !this.#ports.isReadable(channel) || (length > 0 && !hasExpired(version));
+      // an expired value counts too, because its removal may fail
+      if (length > 0 || isLast) keys.noteVersion(version);
+      if (isLast) return;
+      const isDue = length > 0 && this.#isNewest(keys, value);
       if (isDue) this.#remove(keys, value);
       yield isDue ? COST.send : COST.check;
     }
-    this.#nextExpiryAt.set(keys, this.#now + waitMs);
   }
 
   /**

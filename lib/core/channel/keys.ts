@@ -98,6 +98,7 @@ export class Keys {
   #count = 0;
   #bytes = 0;
   #valueBytes = 0;
+  #oldestVersion: string | null = null;
 
   constructor(channel: string, slot: Slot, limits: KeyLimits) {
     this.channel = channel;
@@ -127,6 +128,20 @@ export class Keys {
   /** The values that last only while their user is there. */
   get bound(): ReadonlySet<Newest> {
     return this.#bound ?? NONE_BOUND;
+  }
+
+  /** No value has a lower version; null if there is none. Only `forgetOldestVersion` lets it rise. */
+  get oldestVersion(): string | null {
+    return this.#oldestVersion;
+  }
+
+  /** The caller must then pass the version of the oldest value to `noteVersion`. */
+  forgetOldestVersion(): void {
+    this.#oldestVersion = null;
+  }
+
+  noteVersion(version: string): void {
+    if (this.#oldestVersion === null || version < this.#oldestVersion) this.#oldestVersion = version;
   }
 
   get kept(): ReadonlyMap<string, Kept> {
@@ -180,6 +195,7 @@ export class Keys {
     else if (this.#newest.size > UNSORTED_MAX) this.#sorted = new SortedList(byVersion, this.#newest.values());
     this.#valueBytes += bytesOfValue(entry);
     if (isShown(entry)) this.#count++;
+    if (length > 0) this.noteVersion(version);
     if (length > 0 && entry.boundTo !== undefined) this.#bound = (this.#bound ?? new Set<Newest>()).add(entry);
     return true;
   }
