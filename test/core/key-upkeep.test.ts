@@ -171,3 +171,17 @@ test('a user whose connection ends while the owner cannot reach a node gets her 
   cluster.run(5_000);
   t.deepEqual(cluster.state(), { a: 'ann', b: 'ann' });
 });
+
+test('a node warns if it has to forget removals, but only while nodes are away that may have unseen values', (t) => {
+  const cluster = new KeyedCluster(4, { historyBytesPerNode: 100_000 });
+  const [a, b] = cluster.live;
+  const warns = (): boolean => {
+    for (let i = 0; i < 30; i++) for (const value of [1, null]) cluster.set(`key${i}`, value, {}, a);
+    cluster.run(2_000);
+    return cluster.live.some(({ warnings }) => warnings.some((text) => text.startsWith('removals fill')));
+  };
+  t.false(warns());
+  cluster.isolate(a!, b!);
+  cluster.run(10_000);
+  t.true(warns());
+});

@@ -68,6 +68,7 @@ export class KeyStore {
   #tombstoneBytes = 0;
   #count = 0;
   #wasUsed = false;
+  #wasCrowded = false;
 
   constructor(options: ChannelsOptions, ports: KeyStorePorts) {
     this.#options = options;
@@ -323,11 +324,20 @@ export class KeyStore {
   #addTombstone(kept: Kept): void {
     this.#tombstones.add(kept);
     this.#tombstoneBytes += bytesOfKept(kept);
-    while (this.#tombstoneBytes > this.#options.historyBytesPerNode * TOMBSTONES_SHARE)
+    while (this.#tombstoneBytes > this.#options.historyBytesPerNode * TOMBSTONES_SHARE) {
+      this.#wasCrowded = true;
       this.forget(this.oldestTombstone!);
+    }
   }
 
   // forgetting
+
+  /** Whether tombstones were forgotten for lack of memory since the last call. */
+  takeWasCrowded(): boolean {
+    const wasCrowded = this.#wasCrowded;
+    this.#wasCrowded = false;
+    return wasCrowded;
+  }
 
   get oldestTombstone(): Kept | undefined {
     return this.#tombstones.values().next().value;

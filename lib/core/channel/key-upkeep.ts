@@ -26,6 +26,8 @@ const HIDDEN_MS_MAX = 3_600_000;
 /** A dispute is settled when the entries that came with its cause have surely arrived too. */
 const DISPUTE_WAIT_MS = 1_000;
 const WARNING_INTERVAL_MS = 10 * 60_000;
+const REMOVALS_FORGOTTEN =
+  'removals fill their eighth of --history-memory while several nodes are away, so keys that only those nodes have may come back with them; bring them back soon, or raise it';
 
 type OwnMessage = Omit<NewMessage, 'explicitId' | 'publisher' | 'seq'>;
 
@@ -60,6 +62,7 @@ export class KeyUpkeep {
     if (!wasUsed && oldestTombstone === undefined) return;
     this.#run(0);
     this.#warnIfNearlyFull(now);
+    if (this.#store.keys.takeWasCrowded() && this.#copies.mayLackEntries) this.#ports.warn?.(REMOVALS_FORGOTTEN);
   }
 
   get #now(): number {
