@@ -33,6 +33,15 @@ const ID_KEPT_MS = 110_000;
 /** A failed node stays a member for this long. */
 const MEMBER_KEPT_MS = 15 * 60_000;
 
+/** docs/faults.md: removals are remembered in an eighth of the memory. Returns from when these writes may have filled that. */
+export function removalsFillAt(writes: readonly Write[], memoryBytes: number): number {
+  const removals = writes.filter(({ kind, isBound }) => kind === 'remove' || kind === 'delete' || isBound);
+  const times = removals.map(({ calledAt }) => calledAt).sort((a, b) => a - b);
+  return times[Math.floor(memoryBytes / 8 / (KEY_BYTES + ENTRY_BYTES))] ?? NEVER;
+}
+
+type Limits = ChannelLimits & { readonly removalsFillAt: number };
+
 export class ChannelModel {
   readonly all: readonly Write[];
   /** Those that may be stored. */
@@ -42,12 +51,12 @@ export class ChannelModel {
   readonly readings: readonly ReaderRecord[];
   /** Keys and edits that two owners may have stored. */
   readonly #disputable: readonly Write[];
-  readonly #limits: ChannelLimits;
+  readonly #limits: Limits;
   readonly #timeline: Timeline;
   /** The latest time at which each write can have taken its place. */
   readonly #placedBy = new Map<Write, number>();
 
-  constructor(all: readonly Write[], readings: readonly ReaderRecord[], limits: ChannelLimits, timeline: Timeline) {
+  constructor(all: readonly Write[], readings: readonly ReaderRecord[], limits: Limits, timeline: Timeline) {
     this.all = all;
     this.readings = readings;
     this.#limits = limits;
@@ -127,7 +136,9 @@ export class ChannelModel {
 
   /** The value may be known only to nodes that come back by this time, after the others have forgotten that its key was removed. */
   #mayBeForgotten(removal: Write, set: Write, at: number): boolean {
-    if (set.kind !== 'set' || at - set.calledAt < CHANNEL_KEPT_MS) return false;
+    const fullFrom = Math.max(this.#limits.removalsFillAt, removal.calledAt);
+    const mayBeCrowdedOut = fullFrom <= at && !this.#timeline.isCalm(fullFrom, at);
+    if (set.kind !== 'set' || (at - set.calledAt < CHANNEL_KEPT_MS && !mayBeCrowdedOut)) return false;
     if (removal.kind === 'set') {
       // a newer value is forgotten with the removal of its key, which may be the owner's own
       const later = this.mayFollow(removal, NEVER);
@@ -144,6 +155,7 @@ export class ChannelModel {
     // the first attempt of a set may be on a node that has failed with it
     const mayHaveGhost = set.outcome !== 'stored' || !this.#timeline.isCalm(set.calledAt, set.returnedAt);
     const mayBeUnseen = mayHaveGhost || this.#timeline.isDivided(calledAt, returnedAt);
+    if (mayBeUnseen && mayBeCrowdedOut && removal.kind !== 'clear') return true;
     const rememberedMs = removal.kind === 'clear' ? CHANNEL_KEPT_MS : TOMBSTONE_MS;
     const isOver = at - set.calledAt >= rememberedMs;
     return mayBeUnseen && isOver && this.#timeline.hasOutageOf(rememberedMs, calledAt, returnedAt);

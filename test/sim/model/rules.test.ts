@@ -30,6 +30,11 @@ class Story {
     return this.write(at, 'set', text, { key: 'key', ...fields });
   }
 
+  removesOthers(at: number, count: number): this {
+    for (let i = 0; i < count; i++) this.write(at, 'remove', `other ${i}`, { channel: 'other', key: `${i}` });
+    return this;
+  }
+
   read(at: number, kind: Read['kind'], ...texts: string[]): this {
     this.history.reads.push({ kind, by: 'a', channel: 'room', calledAt: at * 1_000, returnedAt: at * 1_000, texts });
     return this;
@@ -269,6 +274,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'newest-value',
     removedInOutage().read(30, 'state', 'x'),
     removedInOutage().read(9 * DAY, 'state', 'x'),
+  ],
+  [
+    'a removed key is back although the removals of that time have fitted into their memory',
+    'newest-value',
+    removedInOutage().removesOthers(20, 90).read(30, 'state', 'x'),
+    removedInOutage().removesOthers(20, 100).read(30, 'state', 'x'),
   ],
   ['a reader gets a message twice', 'delivered-once', one().reader(NEVER, 'x', 'x'), one().reader(NEVER, 'x')],
   [

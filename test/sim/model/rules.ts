@@ -1,5 +1,14 @@
 /** The promises of the manual as named rules, and the judge that checks a recorded history against them. */
-import { CHANNEL_KEPT_MS, ChannelModel, edits, hasSameId, LATE_MS, messageIdOf, RETURN_MS } from './channel-model.js';
+import {
+  CHANNEL_KEPT_MS,
+  ChannelModel,
+  edits,
+  hasSameId,
+  LATE_MS,
+  messageIdOf,
+  RETURN_MS,
+  removalsFillAt,
+} from './channel-model.js';
 import {
   describeRead,
   describeWrite,
@@ -78,9 +87,10 @@ class Judge {
     );
     this.#writes = new Map(writes.map((write) => [write.text, write]));
     const mayEvict = writes.reduce((sum, { bytes }) => sum + bytes + 1_000, 0) > settings.memoryBytes / 2;
+    const ofAll = { removalsFillAt: removalsFillAt(writes, settings.memoryBytes), ...(mayEvict && { bytes: 0 }) };
     const readingsOf = byChannel(readings);
     for (const [name, own] of byChannel(writes)) {
-      const limits = { ...settings.limitsOf(name), ...(mayEvict && { bytes: 0 }) };
+      const limits = { ...settings.limitsOf(name), ...ofAll };
       this.#channels.set(name, new ChannelModel(own, readingsOf.get(name) ?? [], limits, this.#timeline));
     }
     for (const channel of this.#channels.values()) {
