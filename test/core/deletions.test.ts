@@ -230,6 +230,20 @@ test('a late retry neither brings a deleted message back nor deletes again', (t)
   t.deepEqual(historyIds(cluster, node), ['b']);
 });
 
+test('nor does a slow attempt bring back a cleared message that has left the history since', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, { channels: { history: { messages: 100, bytes: 500, ageMs: 3_600_000 } } });
+  const node = cluster.nodes[0]!;
+  const message = { explicitId: 'a', firstTriedAt: cluster.now };
+  outcomeOf(cluster, node, message);
+  remove(t, cluster, node, null);
+  outcomeOf(cluster, node, { explicitId: 'b', data: JSON.stringify('.'.repeat(400)) });
+  t.is(outcomeOf(cluster, node, message), 'stored');
+  t.deepEqual(historyIds(cluster, node), ['b']);
+  outcomeOf(cluster, node, { explicitId: 'a' });
+  t.is(historyIds(cluster, node).at(-1), 'a');
+});
+
 test('a retry is not told `ended` if a clearing that was on its way may have deleted its first attempt', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3);

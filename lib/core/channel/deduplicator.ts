@@ -7,6 +7,7 @@
  */
 
 import { type Entry, messageIdOf, type NewMessage } from '../../wire/entry.js';
+import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
@@ -152,6 +153,9 @@ export class Deduplicator {
       for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
     }
     const isIdFreed = entry.hasExplicitId && !hasId;
+    // an attempt from before the clearing may still be on its way
+    if (isIdFreed && id !== 'free' && channel.clearedStamp - entry.stamp < this.#idTtlMs * STAMPS_PER_MS)
+      this.#ids.addRemoved(hashOfCleared(channel, entry));
     // a repeat of a deleted message is refused for as long as its id is remembered
     if (entry.isErased && !isIdFreed) this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
   }
@@ -302,11 +306,11 @@ export class Deduplicator {
     return address ?? 'removed';
   }
 
-  /** Whether the publish began before the last clearing, which has freed its id after retention had removed its entry. */
+  /** Whether the publish began before the last clearing, which has freed its id, and retention has removed its entry. */
   #wasRemovedAndCleared(channel: Channel, { entry, firstTriedAt }: EntryRequest): boolean {
     const clearing = this.#lastClearings.get(channel);
     if (clearing === undefined || entry.explicitId === '' || firstTriedAt + 1 >= clearing.askedAt) return false;
-    return this.#ids.has(hashOf(channel, entry, clearing.before));
+    return this.#ids.has(hashOf(channel, entry, clearing.before)) || this.#ids.has(hashOfCleared(channel, entry));
   }
 
   /** The publish began while the last clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
@@ -394,6 +398,11 @@ function hashOfDeleted(channel: Channel, message: Identified): number {
 /** The same for a claim that has got its key. */
 function hashOfWinner(channel: Channel, claim: Identified): number {
   return hashOfId(channel.name, claim.user, messageIdOf(claim), ~seedOf(channel.clearedStamp) - 1);
+}
+
+/** The same for a message that was removed after the channel's last clearing had freed its id. */
+function hashOfCleared(channel: Channel, message: Identified): number {
+  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp) - 2);
 }
 
 function seedOf(clearedStamp: number): number {
