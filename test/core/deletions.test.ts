@@ -244,6 +244,18 @@ test('nor does a slow attempt bring back a cleared message that has left the his
   t.is(historyIds(cluster, node).at(-1), 'a');
 });
 
+test('the ids that a clearing has freed stay free when a full node evicts the channel', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(1, { channels: { ...withHistory(2).channels, historyBytesPerNode: 50_000 } });
+  const node = cluster.nodes[0]!;
+  publish(t, cluster, node, 'a', 'b', 'c', 'd');
+  remove(t, cluster, node, null);
+  for (let i = 0; i < 300; i++) outcomeOf(cluster, node, { channel: `other${i}`, explicitId: 'x' });
+  t.is(node.core.channels.store.channel(ROOM), undefined);
+  publish(t, cluster, node, 'a', 'b');
+  t.deepEqual(historyIds(cluster, node), ['a', 'b']);
+});
+
 test('a retry is not told `ended` if a clearing that was on its way may have deleted its first attempt', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(3);

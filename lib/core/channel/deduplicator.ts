@@ -296,7 +296,8 @@ export class Deduplicator {
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, precedesDeletion ? 0 : channel.clearedStamp);
-    const wasRemoved = hasKnownId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
+    const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#ids.has(hashOfForgotten(channel)));
+    const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
     if (!precedesDeletion && this.#isDeleted(channel, entry, address)) return 'deleted';
 
@@ -366,6 +367,15 @@ export class Deduplicator {
     }
   }
 
+  /**
+   * If the channel is used again, it begins with the first seed, under which ids from before its clearing may still be remembered.
+   * So for as long, only its held messages make a repeat: a retry that is stored twice is better than a message that is lost.
+   */
+  onChannelForgotten(channel: Channel): void {
+    this.expireProducers(channel, Number.POSITIVE_INFINITY);
+    if (channel.clearedStamp > 0) this.#ids.addRemoved(hashOfForgotten(channel));
+  }
+
   /** Forgets the ids of messages that were removed more than one period of `idTtlMs` ago. */
   tick(now: number): void {
     this.#idsForgottenAt ??= now;
@@ -403,6 +413,11 @@ function hashOfWinner(channel: Channel, claim: Identified): number {
 /** The same for a message that was removed after the channel's last clearing had freed its id. */
 function hashOfCleared(channel: Channel, message: Identified): number {
   return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp) - 2);
+}
+
+/** Stands for a channel that was cleared, and then forgotten. No message has an empty id. */
+function hashOfForgotten(channel: Channel): number {
+  return hashOfId(channel.name, '', '');
 }
 
 function seedOf(clearedStamp: number): number {

@@ -470,7 +470,7 @@ export class ChannelStore {
     for (const { log, last } of channel.parts) log.raiseForgottenUpTo(last);
     if (this.evictedNames.has(channel.slot.number, channel.name))
       this.#evictedUpTo = Math.max(this.#evictedUpTo, channel.removedStamp);
-    this.deduplicator.expireProducers(channel, Number.POSITIVE_INFINITY);
+    this.deduplicator.onChannelForgotten(channel);
     this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
     this.#channelCount--;
     this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
