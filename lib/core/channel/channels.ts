@@ -104,7 +104,7 @@ export class Channels {
     this.#sender = new Sender(this.store, this.copies, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#eviction = new Eviction(this.store, ports);
-    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, isReadable });
+    this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
     this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () => this.#journal?.rewriteSoon());
   }
 

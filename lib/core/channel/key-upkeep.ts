@@ -12,6 +12,7 @@ import type { Copies } from './copies.js';
 import { newestEdit } from './edits.js';
 import type { Dispute } from './key-store.js';
 import type { Keys, Newest } from './keys.js';
+import type { Lease } from './lease.js';
 import type { Owner } from './owner.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
@@ -36,6 +37,7 @@ export interface UpkeepPorts
     ChannelsPorts,
     'slices' | 'random' | 'timeAt' | 'isTimeKnown' | 'presenceOf' | 'wasTroubledWithin' | 'warn'
   > {
+  readonly lease: Pick<Lease, 'isValid'>;
   isReadable(channel: string): boolean;
 }
 
@@ -73,6 +75,8 @@ export class KeyUpkeep {
     const { keys } = this.#store;
     // absent nodes may have deleted a disputed value, and its repeat would come after that deletion
     if (this.#copies.mayLackEntries) this.#lackedEntriesAt = this.#now;
+    // after a stall, no node may have had the time to settle a dispute
+    if (!this.#ports.lease.isValid(this.#now)) this.#lackedEntriesAt = this.#now;
     for (const [name, dispute] of keys.disputes) {
       const waitedMs = this.#now - Math.max(dispute.since, this.#lackedEntriesAt);
       if (!this.#copies.table || waitedMs < DISPUTE_WAIT_MS) continue;
