@@ -308,3 +308,13 @@ test('a reader that has missed a clearing gets the gap `reset`, and one that has
     'reset',
   );
 });
+
+test('an owner knows that nodes are away although its next table is from before they were members', (t) => {
+  const cluster = new KeyedCluster(2);
+  const { copies } = cluster.live[0]!.core.channels;
+  const outdated = copies.table!;
+  for (const node of [cluster.add(), cluster.add()]) cluster.kill(node);
+  cluster.run(10_000);
+  cluster.live[0]!.core.channels.setNextTable(outdated, cluster.now);
+  t.true(copies.mayLackEntries);
+});

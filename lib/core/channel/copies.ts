@@ -275,8 +275,10 @@ export class Copies {
   /** Whether enough nodes are down to hold all copies of an acknowledged entry, for example while the whole cluster restarts. */
   get mayLackEntries(): boolean {
     const live = new Set(this.#table?.members.filter(({ live }) => live).map(({ id }) => id));
-    const away = (this.#nextTable ?? this.#table)?.members.filter(({ id }) => !live.has(id)) ?? [];
-    return away.length >= Math.max(2, this.#options.acks);
+    // the next table has the members that are coming back, but may be older than this one until it is computed again
+    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
+    const away = new Set(members.map(({ id }) => id).filter((id) => !live.has(id)));
+    return away.size >= Math.max(2, this.#options.acks);
   }
 
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */
