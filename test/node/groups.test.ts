@@ -25,7 +25,9 @@ test('each call works at any node', async (t) => {
   t.like((await put(b, { match: 'order:*' })).body, { lag: 3 });
   t.is((await put(b, { channels: ['order:a'] })).body.error.code, 'exists');
   const batch = await next(b);
-  t.deepEqual(dataOf(batch), ['a1', 'b1', 'a2']);
+  // only the messages of one channel have an order
+  const byChannel = (dataOf(batch) as string[]).sort((x, y) => x[0]!.localeCompare(y[0]!));
+  t.deepEqual(byChannel, ['a1', 'a2', 'b1']);
   t.like((await call(c, '/v1/groups')).body.groups, [{ name: 'work', lag: 3, leased: 3, setAside: 0 }]);
   t.is((await ack(c, { receipt: batch.receipt })).status, 200);
   t.like((await call(a, PATH)).body, { lag: 0, leased: 0 });
