@@ -70,8 +70,8 @@ export function refusalOfEdit(store: ChannelStore, id: string, { channel: name, 
   const channel = store.channel(name);
   if (channel === undefined) return NO_MESSAGE;
   const address = findMessage(store, channel, id, user);
-  if (address === undefined && findMessage(store, channel, id) !== undefined) return NOT_OWN;
   if (address === undefined) {
+    if (findMessage(store, channel, id) !== undefined) return NOT_OWN;
     const edited = idEditedBy(store, channel, id) ?? id;
     return edited === id ? NO_MESSAGE : refusal('not-found', `this is the id of an edit; edit its message, ${edited}`);
   }
