@@ -10,7 +10,7 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 const SEMI_SPACE_MIB = 32;
 /**
  * V8 lets the old generation grow by as little as a tenth between major GCs, but begins the next one while there is still room for
- * the young generation. So a small heap gets this much room, or it would be collected several times a second under load.
+ * the young generation. Without this much headroom, a small heap has several major GCs a second under load.
  */
 const OLD_GROWTH_MIB = 3 * SEMI_SPACE_MIB;
 /** Below the minimum the heap is so large that a tenth is enough. The maximum is V8's own. */
@@ -27,7 +27,7 @@ export function tuneGarbageCollector(): void {
   steerOldSpace();
 }
 
-/** V8 only takes a share of the size, which it reads at the end of each major GC. */
+/** V8 takes the growth as a percentage of the heap, and reads it at the end of each major GC. */
 function steerOldSpace(): void {
   const update = (): void => {
     const spaces = getHeapSpaceStatistics().filter(({ space_name }) => !space_name.startsWith('new_'));

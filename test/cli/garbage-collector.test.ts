@@ -1,4 +1,4 @@
-/** `halod start` grows the young generation to 32 MiB in one step and caps it there, and gives the old one room. */
+/** `halod start` caps the young generation at 32 MiB, and keeps headroom in the old generation. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';

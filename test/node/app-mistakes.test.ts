@@ -1,4 +1,4 @@
-/** An app's slips that would otherwise do harm, or nothing, without a word. */
+/** Warnings and errors for common mistakes that would otherwise go unnoticed. */
 import { once } from 'node:events';
 import test, { type ExecutionContext } from 'ava';
 import { createNode } from '../../lib/index.js';
@@ -21,7 +21,7 @@ test.serial('deleteHistory with the id of a message names the right method', asy
   t.regex(await line, /call deleteMessage/);
 });
 
-test('an edit of an edit is told the id of the message', async (t) => {
+test('editing an edit fails with the id of the original message', async (t) => {
   const node = await startNode(t);
   const { id } = await node.publish('room', 'helo');
   const edit = await node.publish('room', 'hello', { replaces: id });
@@ -46,7 +46,7 @@ test.serial('a node gives that warning when it starts', async (t) => {
   t.regex((await warning)[0].message, /the rule for a:\* never applies/);
 });
 
-test.serial('keyAge in the wrong place is told the right one', async (t) => {
+test.serial('a misplaced keyAge gets a hint about where it belongs', async (t) => {
   await t.throwsAsync(createNode({ port: 0, keyAge: '1s' } as object), { message: /channels: \{ '\*'/ });
   const line = nextLogLine(t);
   await (await startNode(t)).publish('room', 1, { key: 'k', keyAge: '1s' } as object);

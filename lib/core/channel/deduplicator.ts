@@ -369,7 +369,7 @@ export class Deduplicator {
 
   /**
    * If the channel is used again, it begins with the first seed, under which ids from before its clearing may still be remembered.
-   * So for as long, only its held messages make a repeat: a retry that is stored twice is better than a message that is lost.
+   * Until they expire, only held messages count as duplicates: storing a retry twice is better than losing a message.
    */
   onChannelForgotten(channel: Channel): void {
     this.expireProducers(channel, Number.POSITIVE_INFINITY);
