@@ -244,6 +244,20 @@ test('nor does a slow attempt bring back a cleared message that has left the his
   t.is(historyIds(cluster, node).at(-1), 'a');
 });
 
+test('a publish that a deletion of its id overtakes is not taken for a message from before the last clearing', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3);
+  const node = cluster.nodes[0]!;
+  publish(t, cluster, node, 'a');
+  remove(t, cluster, node, null);
+  cluster.run(100);
+  const firstTriedAt = cluster.now;
+  cluster.run(100);
+  remove(t, cluster, node, 'a');
+  t.is(outcomeOf(cluster, node, { explicitId: 'a', firstTriedAt }), 'stored');
+  t.deepEqual(historyIds(cluster, node), ['a']);
+});
+
 test('the ids that a clearing has freed stay free when a full node evicts the channel', (t) => {
   const cluster = new TestCluster();
   cluster.startAll(1, { channels: { ...withHistory(2).channels, historyBytesPerNode: 50_000 } });

@@ -15,7 +15,7 @@ import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import { RemovedIdsBySlot } from '../memory/removed-ids.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
-import type { Channel } from './channel.js';
+import type { Channel, Deletion } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
 import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
@@ -292,10 +292,12 @@ export class Deduplicator {
     const hasKnownId = entry.explicitId !== '' && this.#hasId(channel, entry);
     // a retry of a message that was stored and then deleted gets the answer that its first attempt has missed
     const wasCleared = channel.clearedStamp > 0 && this.#wasRemovedAndCleared(channel, request);
-    const precedesDeletion = wasCleared || (channel.hasDeletions && wasTriedBeforeDeletion(channel, request));
+    const precedesClearing = wasCleared || wasTriedBefore(channel.deletionNaming(null), request);
+    const precedesDeletion =
+      precedesClearing || (channel.hasDeletions && wasTriedBefore(channel.deletionOf(entry.id), request));
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
-    const address = this.#entries.find(channel, entry, precedesDeletion ? 0 : channel.clearedStamp);
+    const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
     const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#ids.has(hashOfForgotten(channel)));
     const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
@@ -389,8 +391,7 @@ export class Deduplicator {
   }
 }
 
-function wasTriedBeforeDeletion(channel: Channel, { entry, firstTriedAt }: EntryRequest): boolean {
-  const deletion = channel.deletionOf(entry.id);
+function wasTriedBefore(deletion: Deletion | undefined, { firstTriedAt }: EntryRequest): boolean {
   // + 1, because the age of a request travels rounded to a millisecond
   return deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
 }
