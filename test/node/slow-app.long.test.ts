@@ -121,24 +121,26 @@ test('the message of a client that closes its connection without waiting is stor
   t.deepEqual(await stored(node, 'room'), ['bye']);
 });
 
+test('the hook does not see the messages of a request that has overtaken an earlier one', async (t) => {
+  const seen: unknown[] = [];
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => void seen.push(data) });
+  const send = async (...seqs: number[]) => {
+    const messages = seqs.map((seq) => ({ channel: 'room', publisher: 'publisher', seq, data: seq }));
+    await post(node, '/v1/publish', { messages });
+  };
+  for (const seqs of [[3, 4], [1, 2], [5], [3, 4], [5]]) await send(...seqs);
+  t.deepEqual(seen, [1, 2, 3, 4, 5]);
+  t.deepEqual(await stored(node, 'room'), seen);
+});
+
 test('a numbered message that is sent again is not shown to the hook again, unless it has changed', async (t) => {
   const seen: unknown[] = [];
   const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${seen.push(data)}` });
   const send = (seq: number, data: string) =>
     post(node, '/v1/publish', { channel: 'room', publisher: 'publisher', seq, data });
-  await send(1, 'a');
-  for (const [seq, data] of [
-    [3, 'c'],
-    [4, 'd'],
-  ] as const)
-    t.is((await send(seq, data)).body.error.code, 'order');
-  for (const [seq, data] of [
-    [2, 'b'],
-    [3, 'c'],
-    [4, 'other'],
-  ] as const)
-    await send(seq, data);
-  t.deepEqual(await stored(node, 'room'), ['a 1', 'b 4', 'c 2', 'other 5']);
+  for (const data of ['a', 'a', 'other']) await send(1, data);
+  t.deepEqual(seen, ['a', 'other']);
+  t.deepEqual(await stored(node, 'room'), ['a 1']);
 });
 
 test('the hook does not see the message that follows one which it could not check', async (t) => {

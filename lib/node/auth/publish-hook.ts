@@ -37,6 +37,11 @@ interface Sender {
   readonly grants: Grants;
 }
 
+interface Probe {
+  readonly edit: Pick<PublishItem, 'data' | 'replaces'>;
+  readonly result: AppendResult;
+}
+
 /** The app did not answer. Unlike a refusal, this makes the client try again. */
 class NoAnswer extends HalodError {}
 
@@ -79,6 +84,13 @@ export class PublishHook {
     return this.#ask(who, item).catch((error: unknown) => this.#earlierAttempt(item, user, error));
   }
 
+  /** Asks the owner whether it has the publisher's earlier numbers, which the app may have seen at another node. @throws HalodError */
+  async checkOrder(user: string, item: PublishItem): Promise<void> {
+    const { result } = await this.#probe(item, user);
+    if (!result.ok && ['order', 'publisher-unknown'].includes(result.code))
+      throw new HalodError(result.code, result.message);
+  }
+
   /** @throws HalodError */
   async #ask(who: Who, sent: PublishItem): Promise<PublishItem> {
     const item = sent.id === undefined && sent.seq === undefined ? { ...sent, id: this.#ports.newId() } : sent;
@@ -110,21 +122,30 @@ export class PublishHook {
   }
 
   /**
-   * The app may have passed a message that it refuses now, at a node that died before it could answer. So this sends the owner an
-   * edit of a message that does not exist, with the same id and number. The owner never stores that, but recognises a duplicate
-   * first. If it is one, resolves with that edit, which gets the same answer again.
+   * The app may have passed a message that it refuses now, at a node that died before it could answer. If the owner has it, resolves
+   * with the probe, which gets the same answer again.
    * @throws `error` if the message is not stored
    */
   async #earlierAttempt(item: PublishItem, user: string, error: unknown): Promise<PublishItem> {
-    const { channel, id, publisher = '', seq = 0, ageMs = 0 } = item;
+    const { id, seq = 0, ageMs = 0 } = item;
     const mayBeRetry = item.kind !== 'ephemeral' && (seq > 0 ? ageMs > 0 : id !== undefined);
     if (!mayBeRetry || error instanceof NoAnswer) throw error;
-    const edit = { data: 'null', replaces: this.#ports.newId() };
-    const result = await this.#ports.publish({ channel, user, explicitId: id ?? '', publisher, seq, ...edit }, ageMs);
+    const { edit, result } = await this.#probe(item, user);
     const { kind: _, ...plain } = item;
     if (result.ok) return { ...plain, ...edit, key: undefined, while: undefined, ifAbsent: undefined };
     const failure = new NoAnswer(result.code, result.message);
     throw failure.retry && failure.code !== 'order' ? failure : error;
+  }
+
+  /**
+   * Sends the owner an edit of a message that does not exist, with the item's id and number. The owner never stores that, but first
+   * recognises a duplicate, or a hole in the numbers.
+   */
+  async #probe(item: PublishItem, user: string): Promise<Probe> {
+    const { channel, id = '', publisher = '', seq = 0, ageMs = 0 } = item;
+    const edit = { data: 'null', replaces: this.#ports.newId() };
+    const result = await this.#ports.publish({ channel, user, explicitId: id, publisher, seq, ...edit }, ageMs);
+    return { edit, result };
   }
 
   /** What the app throws is a refusal, unless it has `retry: true`. */
