@@ -47,7 +47,7 @@ testWithChromium(
         messages: odd.map((data) => ({ channel: 'room:kitchen', data })),
       });
       await page.locator('.said', { hasText: 'no nick' }).waitFor();
-      t.true(await readsLeftToRight(page.locator('.said', { hasText: 'pays 100' }), 'pays 100'));
+      t.true(await readsLeftToRight(page.locator('.said', { hasText: 'pays 100' }), 'pays 100'), 'a nick turns text');
       await page.fill('#users', '100');
       await page.waitForFunction(() => document.getElementById('node-count')!.textContent === '3');
       for (const screen of [PHONE, LAPTOP]) {
@@ -66,8 +66,11 @@ testWithChromium(
         );
         return page.evaluate(() => [document.getAnimations().length, document.querySelector('canvas')!.toDataURL()]);
       };
-      const atRest = await afterMessages(20);
-      t.true(atRest[0] === 0 && atRest[1] === (await afterMessages(5))[1]);
+      // the halo also changes as long as slots move to the new nodes
+      const looks = [await afterMessages(20), await afterMessages(5)];
+      while (looks.length < 40 && looks.at(-1)![1] !== looks.at(-2)![1]) looks.push(await afterMessages(5));
+      t.true(looks.length < 40, 'the halo does not come to rest');
+      t.is(looks.at(-1)![0], 0);
       await page.emulateMedia({ reducedMotion: 'no-preference' });
       // it needs two users, because one may be this page, whose reconnect is not among the events
       await page.locator('.card[data-node="1"] .people', { hasText: /^([2-9]|\d\d+) users$/ }).waitFor();
