@@ -15,6 +15,16 @@ test('ids are known while their messages are stored, and for one to two periods 
   t.false(ids.has(1));
 });
 
+test('an id that several entries share is known until the last of them has gone', (t) => {
+  const ids = new KnownIds();
+  for (let i = 0; i < 3; i++) ids.add(1);
+  const known = [1, 2, 3].map(() => {
+    ids.delete(1);
+    return ids.has(1);
+  });
+  t.deepEqual(known, [true, true, false]);
+});
+
 test('knows exactly the ids that were added, even removed ones and ones that collide', (t) => {
   // multiples of 64 collide in a small hash table
   const hash = fc.integer({ min: 1, max: 400 }).map((n) => n * 64);

@@ -104,9 +104,7 @@ export class Deduplicator {
     // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
     if (other === undefined) return wasRemoved ? 'removed' : null;
     if (seq > 0 || log.isOwn) return other;
-    const hash = hashOf(channel, entry);
     if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;
-    this.#ids.addFurther(hash);
     this.#idUsedAgainAt.set(channel, Math.max(this.idUsedAgainAt(channel), entry.stamp, this.#entries.stampOf(other)));
     return null;
   }
@@ -202,7 +200,7 @@ export class Deduplicator {
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
       this.#deleteHash(channel, entry, before);
-      if (ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
+      if (!entry.isDeletion && ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
       if (entry.isDuplicate && !entry.isDeletion && this.#showIfFreed(channel, address, stamp)) shown.push(address);
     }
     this.#slices.start(this.#deleteOldHashes(channel, before, stamp));

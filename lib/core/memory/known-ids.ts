@@ -113,7 +113,7 @@ export class RecentIds {
 /** The ids that apps chose for the messages in history, and for those that were removed recently. */
 export class KnownIds {
   readonly #held = new HashSet();
-  /** For the few ids that several messages in history share: the number of those messages, minus one. */
+  /** For the few ids that several entries share: the number of those entries, minus one. */
   readonly #duplicates = new Map<number, number>();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
@@ -127,13 +127,11 @@ export class KnownIds {
     return this.#held.has(hash) || this.#removed.has(hash);
   }
 
+  /** Call it for each entry with the id, which stays taken until `delete` was called as often. */
   add(hash: number): void {
+    const { size } = this.#held;
     this.#held.add(hash);
-  }
-
-  /** One more message in history has this id, so the id stays taken when the first of them is removed. */
-  addFurther(hash: number): void {
-    this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
+    if (this.#held.size === size) this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
   }
 
   delete(hash: number): void {
