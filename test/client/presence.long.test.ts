@@ -35,6 +35,8 @@ for (const transport of ['websocket', 'sse', 'poll'] as const satisfies readonly
     const bobsClient = connectAs('bob', 1);
     const bob = bobsClient.subscribe('room', { presence: true });
     await until('bob sees both', () => usersIn(bob) === 'alice,bob');
+    // changes are collected, so alice could otherwise get the new state with the join
+    await until('alice sees bob', () => seen.includes('join bob'));
     bob.setPresence({ typing: true });
     await until('bob types', () => seen.includes('update bob {"typing":true}'));
     alice.setPresence({ typing: true });
