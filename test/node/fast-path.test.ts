@@ -82,9 +82,9 @@ const CASES: Record<string, [isFast: boolean, GivenOptions, request: string]> = 
 for (const [name, [isFast, options, request]] of Object.entries(CASES)) {
   test(`${name}: the answer and the counts are those of node:http`, async (t) => {
     const node = await startNode(t, options);
-    const [fast, plain] = [await dial(t, node), await dial(t, node)];
+    const plain = await dial(t, node);
     await plain.ask('GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n');
-    const outcomeOn = async (connection: typeof fast) => {
+    const outcomeOn = async (connection: typeof plain) => {
       const before = { ...node.stats };
       const answer = await connection.ask(request);
       const names = ['httpRequests', 'httpErrors', 'publishesHttp', 'publishesRefused', 'refusedOrigins'] as const;
@@ -92,6 +92,8 @@ for (const [name, [isFast, options, request]] of Object.entries(CASES)) {
       const text = isFast ? answer : answer.replace(/(?:connection|keep-alive): .*\r\n/gi, '');
       return { answer: masked(text), counts: names.map((count) => node.stats[count] - before[count]) };
     };
+    // opened last, because a connection that is silent for a second goes to `node:http`
+    const fast = await dial(t, node);
     t.deepEqual(await outcomeOn(fast), await outcomeOn(plain));
     t.deepEqual([fast.plainCount(), plain.plainCount()], [isFast ? 0 : 1, 2]);
   });
