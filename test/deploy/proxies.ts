@@ -1,10 +1,10 @@
 /** Starts nginx or Caddy with an example configuration, in which only addresses and TLS are changed. */
 import { spawn } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { findProgram } from '../needs.js';
 import { until } from '../node/running.js';
 
@@ -71,14 +71,6 @@ export const EARLIER_NGINX: ExampleProxy = {
       ...rest,
     ),
 };
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
 
 export async function startProxy(
   t: ExecutionContext,

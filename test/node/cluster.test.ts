@@ -7,7 +7,7 @@ import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from './running.js';
-import { startWithoutWaiting } from './starting.js';
+import { startWithoutWaiting, unusedPort } from './starting.js';
 
 const SSE = { accept: 'text/event-stream' };
 
@@ -172,14 +172,13 @@ test('a node whose port is in use fails with EADDRINUSE', async (t) => {
 });
 
 test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {
-  const seed = await startNode(t);
-  await seed.close();
-  const { warnings } = startWithoutWaiting(t, { seeds: [seed.url] });
+  const port = await unusedPort();
+  const { warnings } = startWithoutWaiting(t, { seeds: [`http://127.0.0.1:${port}`] });
   await until(() => warnings.length > 0);
   t.regex(warnings[0]!, /connection refused/);
   await until(() => warnings.some((text) => /waits for the other nodes .*bootstrap/.test(text)));
-  const restarted = await startNode(t, { port: Number(new URL(seed.url).port) });
-  await until(() => restarted.core.cluster().nodes.length === 2);
+  const seed = await startNode(t, { port });
+  await until(() => seed.core.cluster().nodes.length === 2);
 });
 
 /** Stops all nodes at once, and starts the first again. `channel` has a message, and its owner was another node. */

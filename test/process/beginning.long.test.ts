@@ -1,32 +1,18 @@
 /** Real processes that form a cluster together, or wait for the others after an outage. */
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { until, viewOf } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
 import { PATIENCE_MS } from './started.js';
-
-/** Picks free ports in advance, so that each node can be started with the addresses of the others. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  const ports = await Promise.all(
-    servers.map(async (server) => {
-      await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-      return (server.address() as AddressInfo).port;
-    }),
-  );
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
-}
 
 /** Prepares three nodes with the same list of seeds, like the pods of a StatefulSet. */
 async function prepareNodes(t: ExecutionContext): Promise<{ readonly url: string; start(): Promise<TortureNode> }[]> {
   const directory = await mkdtemp(join(tmpdir(), 'halod-beginning-'));
   t.teardown(() => rm(directory, { recursive: true, force: true }));
-  const ports = await freePorts(3);
+  const ports = [await freePort(), await freePort(), await freePort()];
   const seeds = ports.flatMap((port) => ['--seed', `127.0.0.1:${port}`]);
   return ports.map((port, i) => ({
     url: `http://127.0.0.1:${port}`,

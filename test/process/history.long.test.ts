@@ -7,6 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { until, viewOf } from '../../bench/torture/harness/cluster.js';
 import { TortureNode } from '../../bench/torture/harness/node-process.js';
 import { testWithBash } from '../needs.js';
@@ -45,10 +46,11 @@ class RestartableNode {
 
   /** Resolves once the node serves. `prefix`: goes before its command. */
   async start(seeds: readonly RestartableNode[] = [], prefix: readonly string[] = []): Promise<void> {
+    // with port 0, another test could get the port while the node is down
+    this.#port ||= await freePort();
     const options = ['--host', '127.0.0.1', '--port', `${this.#port}`, '--data', this.#data, ...this.#options];
     const seedOptions = seeds.filter((seed) => seed !== this).flatMap(({ url }) => ['--seed', url]);
     this.#process = await TortureNode.start({ place: { name: this.name, prefix, options }, options: seedOptions });
-    this.#port = Number(new URL(this.url).port);
   }
 
   async publish(id: string): Promise<boolean> {

@@ -6,6 +6,7 @@ import test from 'ava';
 import { WebSocket } from 'ws';
 import { createNode } from '../../lib/index.js';
 import { call, startNode, until } from '../node/running.js';
+import { unusedPort } from '../node/starting.js';
 import {
   FLOOD_BYTES,
   flood,
@@ -70,10 +71,7 @@ for (const way of ['plain', 'websocket', 'poll'] as const) {
   });
 
   test(`${way}: if the service is down, the socket does not open, and only the operator learns the address`, async (t) => {
-    const gone = createServer().listen(0, '127.0.0.1');
-    await once(gone, 'listening');
-    const { port } = gone.address() as { port: number };
-    gone.close();
+    const port = await unusedPort();
     const node = await startNode(t, { sockets: [`service=127.0.0.1:${port}`] });
     const warning = once(node, 'warning');
     const client = openBy(t, way, node.url);
