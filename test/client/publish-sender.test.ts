@@ -353,6 +353,24 @@ test('if the nodes forgot the publisher after an unanswered attempt, the publish
   t.like(result.outcome, { error: { code: 'unknown' } });
 });
 
+test('if the first request of a session is lost, later messages wait for its retry, with growing pauses', (t) => {
+  const { s, connection } = connected();
+  const results = [s.publish('a', '1')];
+  takeFrames(s);
+  results.push(s.publish('a', '2'));
+  const attempts: number[][] = [];
+  for (let ms = 0; ms < PAST_DEADLINE_MS; ms += 20) {
+    for (const frame of takeFrames(s)) {
+      const isKnown = attempts.push(seqsOf(frame)) && attempts.flat().includes(1);
+      answer(s, connection, frame, isKnown ? stored : () => refused('publisher-unknown'));
+    }
+    s.receive(connection, { type: 'pong' });
+    s.advance(20);
+  }
+  t.like(results, [{ outcome: { copies: 2 } }, { outcome: { copies: 2 } }]);
+  t.true(attempts.length < 40, `${attempts.length} attempts`);
+});
+
 test('if every attempt is answered with `publisher-unknown`, the retries are spaced out', (t) => {
   const { s, connection } = connected();
   const result = s.publish('a', '1');

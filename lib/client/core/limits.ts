@@ -70,9 +70,7 @@ export const CLIENT_LIMITS = {
   frameMessagesMax: 128,
   /** A character takes at most three bytes, and a node accepts frames of 1 MiB. */
   frameCharsMax: 300_000,
-  /** Wait after the error `order`, which means that an earlier message is still on its way to the node. */
-  orderRetryMs: 25,
-  /** Backoff of a channel's publishes after other errors. */
+  /** Backoff of a channel's publishes after errors. */
   retryBaseMs: 50,
   retryCapMs: 1_000,
   /** How often deadlines are checked. */

@@ -5,7 +5,7 @@
  */
 
 import type { PublishItem, PublishOutcome } from '../../wire/client.js';
-import { type ErrorBody, type ErrorCode, HalodError } from '../../wire/errors.js';
+import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import { ceilingMs } from '../../wire/retry.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { Connection } from './connection.js';
@@ -244,14 +244,16 @@ export class PublishSender {
     publish.lastError = error;
     if (error.code === 'publisher-unknown') {
       publish.state = 'waiting';
-      queue.isBroken = true;
+      // while the session's first message is unanswered, a later one may only have overtaken it
+      if (publish.seq > 1 && queue.window[0]!.seq === 1) this.#delay(queue, now);
+      else queue.isBroken = true;
     } else if (error.retry) {
       publish.state = 'waiting';
       // the node is busy with other channels, so extend this queue's deadlines while they make progress
       if (error.code === 'too-many') queue.extendedTo = this.#extendedTo;
       // of the remaining retryable errors, only these two rule out that a node has stored it
       else publish.isNotStored &&= /order|draining/.test(error.code);
-      this.#delay(queue, now, error.code);
+      this.#delay(queue, now);
     } else {
       // a node says `refused` only if the owner lacks the message, and then it lacks the later ones too
       for (const other of queue.window) other.isNotStored ||= error.code === 'refused' && other.seq >= publish.seq;
@@ -266,15 +268,10 @@ export class PublishSender {
     }
   }
 
-  /** The delay grows with each attempt, except after `order`: then only an earlier message is missing, which will soon arrive. */
-  #delay(queue: PublishQueue, now: number, code?: ErrorCode): void {
+  #delay(queue: PublishQueue, now: number): void {
     if (queue.retryAt > now) return;
-    const random = this.#ports.random.next();
-    const delayMs =
-      code === 'order'
-        ? CLIENT_LIMITS.orderRetryMs * (0.5 + random)
-        : ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, queue.tries++) * (0.5 + random / 2);
-    queue.retryAt = now + delayMs;
+    const longestMs = ceilingMs(CLIENT_LIMITS.retryBaseMs, CLIENT_LIMITS.retryCapMs, queue.tries++);
+    queue.retryAt = now + longestMs * (0.5 + this.#ports.random.next() / 2);
     this.#retryAt = Math.min(this.#retryAt, queue.retryAt);
   }
 
