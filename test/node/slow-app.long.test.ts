@@ -133,6 +133,17 @@ test('the hook does not see the messages of a request that has overtaken an earl
   t.deepEqual(await stored(node, 'room'), seen);
 });
 
+test('nor does it see one that skips a number in a socket', async (t) => {
+  const seen: unknown[] = [];
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => void seen.push(data) });
+  const socket = await new TestSocket(t, `${node.url}/v1/ws`).opened();
+  for (const [ref, seq] of [1, 3, 2, 3].entries()) {
+    socket.send({ type: 'publish', ref, messages: [{ channel: 'room', publisher: 'publisher', seq, data: seq }] });
+    await socket.waitFor('published', ref + 1);
+  }
+  t.deepEqual(seen, [1, 2, 3]);
+});
+
 test('a numbered message that is sent again is not shown to the hook again, unless it has changed', async (t) => {
   const seen: unknown[] = [];
   const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${seen.push(data)}` });

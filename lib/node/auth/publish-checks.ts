@@ -14,7 +14,7 @@ import { checkChannel, checkId } from '../../wire/names.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { AppGate } from './app-gate.js';
 import type { PublishHook } from './publish-hook.js';
-import { Turns } from './turns.js';
+import type { Turns } from './turns.js';
 
 /** Of all remembered verdicts. Each counts the data of its message, and `VERDICT_BYTES`. */
 const REMEMBERED_BYTES_MAX = 16 * 1024 * 1024;
@@ -39,8 +39,6 @@ interface Verdict {
 interface Call {
   readonly client: Client;
   readonly arrivedAt: number;
-  /** An HTTP request, which may have overtaken one with earlier numbers. */
-  readonly mayOvertake: boolean;
   /** When `authorize` last answered; at first `arrivedAt`. */
   authorizedAt: number;
   /** `authorize` has been asked about these. */
@@ -68,12 +66,10 @@ export class PublishChecks {
     return decisions !== undefined && !items.every(({ channel }) => core.permissions.mayPublish(client, channel));
   }
 
-  /** The messages as they are to be stored; a refused one has an `error`. `turnsOfSocket`: none for an HTTP request. */
-  async check(client: Client, items: readonly PublishItem[], turnsOfSocket?: Turns): Promise<PublishItem[]> {
+  /** The messages as they are to be stored; a refused one has an `error`. */
+  async check(client: Client, items: readonly PublishItem[], turns: Turns): Promise<PublishItem[]> {
     const arrivedAt = this.#context().now();
-    const mayOvertake = turnsOfSocket === undefined;
-    const call: Call = { client, arrivedAt, mayOvertake, authorizedAt: arrivedAt, askedChannels: new Set() };
-    const turns = turnsOfSocket ?? new Turns();
+    const call: Call = { client, arrivedAt, authorizedAt: arrivedAt, askedChannels: new Set() };
     const verdicts = await Promise.all(items.map((item) => this.#enqueue(call, item, turns)));
     return verdicts.map(({ checked }) => checked);
   }
@@ -123,7 +119,8 @@ export class PublishChecks {
     if (earlier !== undefined && !earlier.checked.error && isSameMessage(earlier.sent, item))
       return { ...earlier.checked, ageMs };
     const isNext = seq <= 1 || previous?.sent.seq === seq - 1 || this.#remembered.has(key + (seq - 1));
-    if (call.mayOvertake && !isNext) await publishHook.checkOrder(user, item);
+    // requests overtake each other, and so do retries
+    if (!isNext) await publishHook.checkOrder(user, item);
     this.#checkTurn(item, call.authorizedAt);
     const checked = await publishHook.check(client, user, item).catch((error) => noteFailure(call, error));
     if (seq > 0) this.#remember(key + seq, { sent: item, checked });

@@ -87,8 +87,9 @@ export class PublishHook {
   /** Asks the owner whether it has the publisher's earlier numbers, which the app may have seen at another node. @throws HalodError */
   async checkOrder(user: string, item: PublishItem): Promise<void> {
     const { result } = await this.#probe(item, user);
-    if (!result.ok && ['order', 'publisher-unknown'].includes(result.code))
-      throw new HalodError(result.code, result.message);
+    if (result.ok) return;
+    const error = new HalodError(result.code, result.message);
+    if (error.retry || error.code === 'publisher-unknown') throw error;
   }
 
   /** @throws HalodError */

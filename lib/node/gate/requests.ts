@@ -7,6 +7,7 @@ import type { PublishItem, PublishOutcome } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { ID_BYTES } from '../app/publish.js';
 import type { Access, Credentials } from '../auth/authenticator.js';
+import { Turns } from '../auth/turns.js';
 import type { Quota } from '../limits/quota.js';
 import type { NodeContext } from '../node-context.js';
 import { outlastsRefusals } from './stale.js';
@@ -57,7 +58,7 @@ export function publishAs(access: Access, items: readonly PublishItem[], context
   if (!publishChecks.isNeeded(access, items)) return store(access, items, context, done);
   const arrivedAt = context.now();
   publishChecks
-    .check(access, items)
+    .check(access, items, new Turns())
     .then((checked) => {
       if (outlastsRefusals(arrivedAt, context)) throw plainError('copies');
       store(access, withAddedAge(checked, context.now() - arrivedAt), context, done);
