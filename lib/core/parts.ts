@@ -191,6 +191,7 @@ export class Parts implements ClusterParts {
       presenceOf: (...args) => this.presence.presenceOf(...args),
       wasTroubledWithin: (ms) => this.presence.wasTroubledWithin(ms),
       isRefusing: (peer) => this.network.isRefusing(peer),
+      isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel, entries);

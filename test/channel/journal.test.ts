@@ -44,6 +44,7 @@ function startNode(messages = OPTIONS.history.messages) {
     presenceOf: () => 'unknown',
     wasTroubledWithin: () => false,
     isRefusing: () => false,
+    isSuspected: () => false,
     deliver: () => undefined,
     gapFound: () => undefined,
     positionMoved: () => undefined,

@@ -202,6 +202,7 @@ export class ScriptedCluster {
       presenceOf: () => 'unknown',
       wasTroubledWithin: () => false,
       isRefusing: (peer) => !this.#nodes.get(peer)!.isUp,
+      isSuspected: () => false,
       deliver: (_, entries) => this.#say(`${name} delivers ${entries.map(({ data }) => wordOf(data)).join(' ')}`),
       gapFound: (_, { reason }) => this.#say(`${name} reports a gap to readers (${reason})`),
       positionMoved: (_, position) => this.#say(`${name} moves readers to ${this.#textOf(position)}`),

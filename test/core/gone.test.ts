@@ -131,6 +131,17 @@ test('a deletion reaches a value that only the other side of a split has', (t) =
   assertIsGone(t, cluster);
 });
 
+test('a known id is not taken for a repeat while the other side of a split, which may have freed it, is only suspected', (t) => {
+  const cluster = new KeyedCluster(4, ROOMY);
+  const owner = cluster.ownerOf('room');
+  cluster.set('key', 'old', { explicitId: 'a' });
+  cluster.isolate(owner, cluster.live.find((node) => node !== owner)!);
+  const { channels } = owner.core;
+  cluster.runUntil(() => channels.copies.mayBeSplitting && channels.lease.isValid(cluster.now), 10_000);
+  t.false(channels.copies.mayLackEntries);
+  t.like(cluster.set('key', 'new', { explicitId: 'a' }, owner), { code: 'copies' });
+});
+
 test('backups of an old and a new node give the same in either order', (t) => {
   const cluster = new KeyedCluster(1, { removedKeyTtlMs: 1_000 });
   const [node] = cluster.nodes as [TestNode];

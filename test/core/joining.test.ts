@@ -8,6 +8,8 @@ import { buildTable } from '../../lib/core/table/table.js';
 import { WIRE_VERSIONS } from '../../lib/wire/handshake.js';
 import type { NodeId } from '../../lib/wire/ids.js';
 
+const ALL_WELL = { isRefusing: () => false, isSuspected: () => false };
+
 test('a joining node waits for every live member, also before it has adopted a table with them', (t) => {
   const [self, a, b, failed] = ['self', 'a', 'b', 'failed'] as [NodeId, NodeId, NodeId, NodeId];
   const ports = { slotOf: () => 0, timeAt: (now: number) => now, slices: new Slices(() => undefined) };
@@ -17,7 +19,7 @@ test('a joining node waits for every live member, also before it has adopted a t
     isReadable: () => false,
     onGap: () => undefined,
   });
-  const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, () => false);
+  const copies = new Copies(CHANNELS_DEFAULTS, { id: self, generation: 1 }, ALL_WELL);
   const handover = new Handover(store, copies, ports.slices, ports.timeAt);
   const members = [self, a, b, failed].map((id) => ({ id, weight: 1, zone: '', live: id !== failed }));
   handover.prepare(buildTable({ slots: 16, copies: 3, loadTolerance: 0 }, members), 0);
@@ -33,7 +35,7 @@ test('a joining node waits for every live member, also before it has adopted a t
 
 test('a joining node that this one has not met yet does not count as a lost holder', (t) => {
   const [self, joiner] = ['self', 'joiner'] as [NodeId, NodeId];
-  const copies = new Copies({ ...CHANNELS_DEFAULTS, copies: 1, acks: 1 }, { id: self, generation: 1 }, () => false);
+  const copies = new Copies({ ...CHANNELS_DEFAULTS, copies: 1, acks: 1 }, { id: self, generation: 1 }, ALL_WELL);
   const tableOf = (...ids: NodeId[]) =>
     buildTable(
       { slots: 16, copies: 1, loadTolerance: 0 },

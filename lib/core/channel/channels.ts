@@ -71,7 +71,7 @@ export class Channels {
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
     this.#ports = ports;
-    this.copies = new Copies(options, self, (peer) => ports.isRefusing(peer));
+    this.copies = new Copies(options, self, ports);
     this.lease = new Lease(this.copies, options.leaseMs, {
       onLapsed: () => this.#delivery.onLeaseLapsed(),
       onLost: () => {

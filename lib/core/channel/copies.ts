@@ -6,7 +6,7 @@ import type { Table } from '../table/table.js';
 import type { ParentSlot, Replica, SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
 import { Peer } from './peer.js';
-import type { LivePeer } from './ports.js';
+import type { ChannelsPorts, LivePeer } from './ports.js';
 import type { SlotState } from './slot.js';
 
 /** The role of this node for a slot. `takingOver`: it owns the slot, but does not serve it until it has what other nodes hold. */
@@ -14,6 +14,8 @@ export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
 
 /** A peer that confirms within this time is only slow. */
 const SLOW_PEER_MS = 1_000;
+
+type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -31,7 +33,7 @@ export class Copies {
   #lastRequest = 0;
   /** Nodes that have failed and are no longer members, and since when. They may hold entries that no other node has. */
   readonly #missing = new Map<NodeId, number>();
-  readonly #isRefusing: (peer: NodeId) => boolean;
+  readonly #ports: CopiesPorts;
   /** Nodes that get a copy although the table does not name them as holders, each with the time when that ends. */
   readonly #extra = new Map<ParentSlot, Map<Peer, number>>();
   /** Results of `targetsOf`, by slot. */
@@ -39,8 +41,8 @@ export class Copies {
   /** The same lists by the ids in them. Slots share them, so they take less memory and stay in the processor's cache. */
   readonly #sharedTargets = new Map<string, readonly Peer[]>();
 
-  constructor(options: ChannelsOptions, self: LivePeer, isRefusing: (peer: NodeId) => boolean) {
-    this.#isRefusing = isRefusing;
+  constructor(options: ChannelsOptions, self: LivePeer, ports: CopiesPorts) {
+    this.#ports = ports;
     this.#options = options;
     this.self = self;
   }
@@ -205,7 +207,7 @@ export class Copies {
    */
   get witnessesNeeded(): number {
     const members = this.#table?.members ?? [];
-    const running = members.filter(({ id }) => id !== this.self.id && !this.#isRefusing(id));
+    const running = members.filter(({ id }) => id !== this.self.id && !this.#ports.isRefusing(id));
     const needed = running.length < this.#requiredHolders ? 0 : this.#requiredHolders - 1;
     return this.isMember || running.length === 0 ? needed : Math.max(1, needed);
   }
@@ -224,8 +226,18 @@ export class Copies {
 
   /** Enough nodes are away to commit entries, and they may still be running. */
   get mayBeSplit(): boolean {
-    const away = this.away;
-    return away.length >= this.#requiredHolders && !away.every(this.#isRefusing);
+    return this.#mayCommitAlone(this.away, this.#requiredHolders);
+  }
+
+  /** The same with those that are only suspected, because one side of a split gives up on the other first. */
+  get mayBeSplitting(): boolean {
+    const silent = (this.#table?.members ?? []).filter(({ id, live }) => !live || this.#ports.isSuspected(id));
+    const ids = silent.map(({ id }) => id);
+    return this.#mayCommitAlone(ids, Math.max(2, this.#options.acks));
+  }
+
+  #mayCommitAlone(nodes: readonly NodeId[], needed: number): boolean {
+    return nodes.length >= needed && !nodes.every((id) => this.#ports.isRefusing(id));
   }
 
   /** No node is away, not even one that is no longer a member, and neither the table nor a link has changed for this long. */

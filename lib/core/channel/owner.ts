@@ -212,9 +212,10 @@ export class Owner {
 
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
   #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
-    if (!this.#copies.mayLackEntries) return false;
+    const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#copies;
+    if (!mayLackEntries && !mayBeSplitting) return false;
     // while this node has been the owner, only the other side of a split can have cleared the channel unseen
-    const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || this.#copies.mayBeSplit;
+    const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);
     const { stamp, isErased } = this.#store.entries.at(known);
     const isEarlier = !isErased && stamp < this.#store.stampAt(firstTriedAt);

@@ -36,6 +36,8 @@ export interface ChannelsPorts {
   wasTroubledWithin(ms: number): boolean;
   /** The node's address refuses connections, so its process is not running. */
   isRefusing(peer: NodeId): boolean;
+  /** The node does not answer, but is not declared failed yet. */
+  isSuspected(peer: NodeId): boolean;
   /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
