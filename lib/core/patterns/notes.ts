@@ -30,7 +30,7 @@ const TOGETHER_MS = 60_000;
 export interface NoteParts {
   readonly self: NodeId;
   readonly channels: Channels;
-  readonly membership: Pick<Membership, 'get'>;
+  readonly membership: Pick<Membership, 'get' | 'members'>;
 }
 
 export class PatternNotes {
@@ -96,8 +96,18 @@ export class PatternNotes {
     this.#judgeAbsences(store.options.copies, now);
     this.#closedUnder = copies.table!.iteration;
     const closed = channels.closeStamps(0, now);
-    for (const id of away)
-      if (membership.get(id)?.state === 'failed') this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, closed);
+    const failed = away.filter((id) => membership.get(id)?.state === 'failed');
+    for (const id of [...failed, ...this.#splitOffJoiners()])
+      this.#raise(`${FAILED}${id} ${this.#hashOf(owners)}`, closed);
+  }
+
+  /** Joiners are in no table, but if enough of them are out of reach together, they may have begun to serve on their own. */
+  #splitOffJoiners(): NodeId[] {
+    const { channels, membership } = this.#parts;
+    const silent = membership
+      .members()
+      .filter(({ state, record }) => record.state === 'joining' && (state === 'suspect' || state === 'failed'));
+    return silent.length < Math.max(2, channels.store.options.acks) ? [] : silent.map(({ id }) => id);
   }
 
   /** Adds a gap if this node has failed, and the processes that would recognise its late entries are no longer the other owners. */
