@@ -25,6 +25,7 @@ export const STAMP_AT = 4;
 export const S_AT = 11;
 /** The length of a stamp in a version. */
 const STAMP_CHARS = 11;
+const CHANGES = ['show', 'hide', 'remove'] as const;
 
 /**
  * Where an entry's bytes are. A `Buffer` per entry would be the largest object that each message leaves to the garbage collector.
@@ -81,12 +82,13 @@ export function stampOfVersion(version: string): number {
 /**
  * A version that is greater than `version`, but smaller than that of any later entry. So an owner's own change to a
  * value (removing, hiding or showing it) cannot overwrite a newer value that it did not know. Of two such changes the
- * later one wins, by `time` in ms since 1970.
+ * later one wins, by `time` in ms since 1970. Different changes never get the same version, even on two sides of a split.
  */
-export function versionAfter(version: string, time: number): string {
+export function versionAfter(version: string, time: number, change: (typeof CHANGES)[number]): string {
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
   const previous = version[STAMP_CHARS] === '~' ? Number.parseInt(version.slice(STAMP_CHARS + 1), 36) : 0;
-  const count = Math.max(previous + 1, Math.floor(time / 100));
+  let count = Math.max(previous + 1, Math.floor(time / 100));
+  while (CHANGES[count % CHANGES.length] !== change) count++;
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }
 

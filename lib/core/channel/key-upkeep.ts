@@ -120,7 +120,7 @@ export class KeyUpkeep {
     const right = value ?? this.#heldValue(channel, key);
     const message = { channel, user, key, data: 'null', ...right, ifAbsent: false, kind: undefined };
     const repeats = right === undefined || right.data === 'null' ? undefined : (right.repeats ?? right.id);
-    this.#publish({ ...message, repeats, version: this.#versionAfter(laterVersion(version, newest?.version)) });
+    this.#publishAfter(laterVersion(version, newest?.version), { ...message, repeats });
   }
 
   #heldValue(channel: string, key: string): Entry | undefined {
@@ -151,17 +151,17 @@ export class KeyUpkeep {
     const entry = entryOfValue(this.#store, keys, value);
     const { channel, user, data, tagged } = entry;
     const repeats = tagged!.repeats ?? messageIdOf(entry);
-    const version = this.#versionAfter(after);
-    this.#publish({ channel, user, data, key: value.key, while: tagged!.while, version, repeats, hidden });
+    this.#publishAfter(after, { channel, user, data, key: value.key, while: tagged!.while, repeats, hidden });
   }
 
   #remove({ channel }: Keys, value: Newest): void {
     const { key, boundTo: user = '' } = value;
-    this.#publish({ channel, user, key, data: 'null', version: this.#versionAfter(value.version) });
+    this.#publishAfter(value.version, { channel, user, key, data: 'null' });
   }
 
-  #versionAfter(version: string): string {
-    return versionAfter(version, this.#ports.timeAt(this.#now));
+  #publishAfter(version: string, message: OwnMessage): void {
+    const change = message.hidden ? 'hide' : message.data === 'null' ? 'remove' : 'show';
+    this.#publish({ ...message, version: versionAfter(version, this.#ports.timeAt(this.#now), change) });
   }
 
   /** Nothing waits for the answer: if the publish fails, the next round or the next owner tries again. */

@@ -100,7 +100,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'what an owner decides about a key outranks newer values',
-    edit: inChannel('key-upkeep', 'return versionAfter(version, this.#ports.timeAt(this.#now));', 'return undefined;'),
+    edit: inChannel('key-upkeep', 'versionAfter(version, this.#ports.timeAt(this.#now), change)', 'undefined'),
     seeds: [33, 42],
   },
   {
