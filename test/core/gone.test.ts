@@ -142,6 +142,17 @@ test('a known id is not taken for a repeat while the other side of a split, whic
   t.like(cluster.set('key', 'new', { explicitId: 'a' }, owner), { code: 'copies' });
 });
 
+test('a message that both sides of a split have stored is shown once, although both have forgotten its publisher', (t) => {
+  const cluster = new KeyedCluster(4, { ...ROOMY, publisherTtlMs: 5_000 });
+  const [here, there] = [cluster.nodes[0]!, cluster.nodes[3]!];
+  cluster.isolate(cluster.nodes[2]!, there);
+  cluster.run(10_000);
+  for (const node of [here, there]) cluster.send('once', { explicitId: '', publisher: 'publisher', seq: 1 }, node);
+  cluster.run(90_000);
+  cluster.rejoin();
+  t.is(cluster.page(here, '', 'room', 10).entries.length, 1);
+});
+
 test('backups of an old and a new node give the same in either order', (t) => {
   const cluster = new KeyedCluster(1, { removedKeyTtlMs: 1_000 });
   const [node] = cluster.nodes as [TestNode];

@@ -357,6 +357,17 @@ export class Deduplicator {
     return channel.producers.add(user, publisher, now);
   }
 
+  /** Learns the producers of all held messages again, because old entries are arriving, which may be other attempts of those. */
+  recallProducers(channel: Channel, now: number): void {
+    channel.producers.hasForgotten = false;
+    for (let i = 0; i < channel.length; i++) {
+      const entry = this.#entries.at(channel.at(i)!);
+      if (entry.seq === 0) continue;
+      const producer = this.#producerOf(channel, entry, now);
+      producer.seq = Math.max(producer.seq, entry.seq);
+    }
+  }
+
   /** Forgets producers that have not been seen since `oldest`. */
   expireProducers({ producers }: Channel, oldest: number): void {
     for (const producer of producers.values()) {

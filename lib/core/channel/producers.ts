@@ -25,6 +25,8 @@ export interface Producer {
 }
 
 export class Producers {
+  /** The channel may hold messages of producers that are not here. */
+  hasForgotten = false;
   #latest: Producer | null = null;
   #all: Map<string, Producer> | null = null;
 
@@ -59,6 +61,7 @@ export class Producers {
   }
 
   forget(producer: Producer): void {
+    this.hasForgotten = true;
     this.#all?.delete(identityOf(producer.user, producer.publisher));
     if (this.#all?.size === 0) this.#all = null;
     if (this.#latest === producer) this.#latest = this.#all?.values().next().value ?? null;

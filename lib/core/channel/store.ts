@@ -233,6 +233,8 @@ export class ChannelStore {
     if (entry.previous > part.last) this.skipUnseen(channel, part, entry.previous, now);
     const slot = this.slot(log.slot.number);
     if (entry.stamp > channel.removedStamp && !slot.hasCensusThat((census) => census.isRemoved(entry))) {
+      if (channel.producers.hasForgotten && entry.stamp < this.stampAt(now - this.options.publisherTtlMs / 2))
+        this.deduplicator.recallProducers(channel, now);
       const address = this.entries.copy(bytes, start, entry.length);
       this.#index(channel, part, address, entry, now, Number.NEGATIVE_INFINITY);
       if (this.#isLate(channel, address, entry.stamp)) this.#ports.onLate?.(channel, address);
