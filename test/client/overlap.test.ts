@@ -156,3 +156,18 @@ for (const [reason, position] of [
     t.deepEqual(s.seen, reason === 'lost' ? ['a', 'gap:lost'] : ['a']);
   });
 }
+
+test('a gap that both connections report does not make the messages after it new again', (t) => {
+  const s = new ScriptedClient().start();
+  s.core.subscribe('room', '1~log-id-1.1');
+  const old = s.accept();
+  s.confirmSubscriptions();
+  s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 5_000 });
+  s.advance(1);
+  const next = s.accept();
+  const gap = { type: 'gap', channel: 'room', reason: 'unknown', position: '1~log-id-1-.1' } as const;
+  s.receive(old, gap, message('room', 'a', 'log-id-2.1~log-id-1-.1'));
+  s.confirmSubscriptions(next);
+  s.receive(next, gap, message('room', 'a', 'log-id-2.1~log-id-1-.1'));
+  t.deepEqual(s.seen, ['gap:unknown', 'a']);
+});

@@ -229,12 +229,13 @@ export class ChannelReaders {
     // on the main connection, a gap that skips no message says that the state has changed
     const isCovered =
       (c !== this.#manager.main || lagsBehind) && /size|age/.test(m.reason) && reader.covers(m.position);
-    const isRepeated = reader.lastGap === m.reason + m.position;
+    // if two connections overlap, the other one may have reported this gap, and the reader is past it
+    const overlaps = this.#manager.next !== null || lagsBehind;
+    if (overlaps && reader.lastGap === m.reason + m.position) return;
     reader.lastGap = m.reason + m.position;
     reader.onGap(m.position, m.reason);
-    // if two connections overlap, the other one has delivered the messages that are missing here, or has reported this gap
-    const overlaps = this.#manager.next !== null || lagsBehind;
-    if (overlaps && (isCovered || isRepeated)) return;
+    // or it has delivered the messages that are missing here
+    if (overlaps && isCovered) return;
     this.#ports.onGap({ channel: m.channel, reason: m.reason, position: reader.position }, before);
   }
 
