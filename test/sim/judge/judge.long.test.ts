@@ -39,7 +39,8 @@ test.serial('seeds that have found rare faults break no rule', (t) => {
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'swarm')).violations, [], `seed ${seed}`);
   for (const seed of [
     82_000_395, 82_000_454, 82_000_513, 88_002_796, 92_000_100, 96_001_508, 96_003_148, 97_005_932, 101_000_076,
-    107_002_832, 111_001_112, 112_003_144, 117_001_848, 119_002_892, 120_000_852, 124_005_516, 124_005_724, 124_051_840,
+    107_002_832, 111_001_112, 112_003_144, 117_001_848, 119_002_892, 120_000_852, 124_005_516, 124_005_724, 124_024_164,
+    124_051_840,
   ])
     t.deepEqual(runJudge(makeJudgeScenario(seed, 'chain')).violations, [], `seed ${seed}`);
 });

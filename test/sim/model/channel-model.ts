@@ -186,6 +186,17 @@ export class ChannelModel {
     return !this.mayBeCleared(write, at) && (isInMemory || this.isRetained(write, at));
   }
 
+  /** An attempt is a new message once its id is free. The other side of a split may store one after the answer. */
+  mayBeStoredAgain(write: Write): boolean {
+    const { calledAt, returnedAt } = write;
+    if (returnedAt > calledAt && !this.holdsId(write, returnedAt)) return true;
+    return (
+      write.wasRepeated === true &&
+      this.#timeline.isDivided(calledAt, returnedAt) &&
+      this.mayBeCleared(write, returnedAt + LATE_MS)
+    );
+  }
+
   /** From this set until the time `to`, its key surely has a value: this one or a later one. `from`: when that is first looked at. */
   keepsValue(set: Write, from: number, to: number): boolean {
     const values = [set, ...this.mayFollow(set, to).filter(({ key }) => key === set.key)];

@@ -289,11 +289,9 @@ class Judge {
         for (const write of this.#shown(event.text, reading.channel, where, reading.calledAt, event.at)) {
           if (reading.by !== undefined && !received.has(write))
             this.#checkOrder(channel, where, write, received.keys(), event.at);
-          // a retry is a new message once its id is free
-          const isNew = write.returnedAt > write.calledAt && !channel.holdsId(write, write.returnedAt);
           if (
             received.get(write) === event.id &&
-            !isNew &&
+            !channel.mayBeStoredAgain(write) &&
             write.kind !== 'edit' &&
             !this.#mayRepeat(reading, write, event.at, (gaps.at(-1) ?? -NEVER) >= cameAt.get(write)!)
           )
