@@ -87,8 +87,9 @@ export function stampOfVersion(version: string): number {
 export function versionAfter(version: string, time: number, change: (typeof CHANGES)[number]): string {
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
   const previous = version[STAMP_CHARS] === '~' ? Number.parseInt(version.slice(STAMP_CHARS + 1), 36) : 0;
-  let count = Math.max(previous + 1, Math.floor(time / 100));
-  while (CHANGES[count % CHANGES.length] !== change) count++;
+  const least = Math.max(previous + 1, Math.floor(time / 100));
+  // the remainder tells the changes apart
+  const count = least + ((CHANGES.indexOf(change) + 2 * least) % 3);
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }
 
