@@ -451,6 +451,18 @@ for (const others of ['ended', 'order', 'publisher-unknown'] as const) {
   });
 }
 
+test('`ended` does not fail a publish that began while the answer was on its way, because the channel may be cleared by then', (t) => {
+  const { s, connection } = connected();
+  s.publish('job', 'first');
+  const [first] = takeFrames(s);
+  s.advance(100);
+  const later = s.publish('job', 'later');
+  answer(s, connection, takeFrames(s)[0]!, () => refused('order'));
+  answer(s, connection, first!, () => refused('ended'));
+  answer(s, connection, takeFrames(s)[0]!, stored);
+  t.like(later.outcome, { copies: 2 });
+});
+
 test('a refused publish does not delay the next one', (t) => {
   const { s, connection } = connected();
   for (let n = 0; n < 5; n++) {

@@ -84,8 +84,8 @@ export class PublishQueue {
   tries = 0;
   /** The sequence may have a hole, or the nodes have forgotten the session. Nothing more is sent until a new session begins. */
   isBroken = false;
-  /** The error without `retry` that has broken the session, unless a publish was added since. */
-  refusal: ErrorBody | undefined;
+  /** The publish whose error without `retry` has broken the session. */
+  firstRefused: PendingPublish | undefined;
   #lastSeq = 0;
   /** The queued publishes begin at index `#queuedFrom`. Removing each one from the array would be slow. */
   #queued: PendingPublish[] = [];
@@ -105,8 +105,6 @@ export class PublishQueue {
   }
 
   add(publish: PendingPublish): void {
-    // the refusal says nothing about a later message, because an ended channel may have been cleared since
-    this.refusal = undefined;
     this.#queued.push(publish);
   }
 
@@ -151,27 +149,23 @@ export class PublishQueue {
   }
 
   /**
-   * Starts a new publisher session. Must not be called while a publish awaits an answer. Publishes that no node can have stored
-   * go back to the head of the queue, to get new numbers. Removes and returns the others, which may or may not be stored.
+   * Starts a new publisher session. The window must only have publishes that no node can have stored. They go back to the head of
+   * the queue, to get new numbers.
    */
-  startNewSession(publisher: string): PendingPublish[] {
-    const notStored = this.window.filter((publish) => publish.isNotStored);
-    const uncertain = this.window.filter((publish) => !publish.isNotStored);
-    this.window.length = 0;
-    for (const publish of notStored) {
+  startNewSession(publisher: string): void {
+    for (const publish of this.window) {
       publish.state = 'queued';
       // keep the first id, so that readers recognise the duplicate in case a node did store it
       if (publish.firstSentAt !== 0) publish.id ??= `${this.publisher}.${publish.seq}`;
       publish.seq = 0;
       publish.firstSentAt = 0;
     }
-    this.#queued = [...notStored, ...this.#takeQueued()];
+    this.#queued = this.takeAll();
     this.#lastSeq = 0;
     this.publisher = publisher;
     this.isBroken = false;
-    this.refusal = undefined;
+    this.firstRefused = undefined;
     this.retryAt = 0;
-    return uncertain;
   }
 
   /** Removes and returns the queued publishes, except those with an explicit id. */

@@ -261,7 +261,7 @@ export class PublishSender {
       publish.isNotStored ||= /exists|deleted/.test(error.code);
       if (!publish.hasExplicitId) {
         queue.isBroken = true;
-        queue.refusal ??= error;
+        queue.firstRefused ??= publish;
       }
       // if an earlier attempt may have stored it, its outcome is uncertain
       this.#finish(queue, publish, publish.isNotStored ? outcome : uncertainOutcome(publish, error.message));
@@ -283,7 +283,7 @@ export class PublishSender {
       if (publish.item.channel === queue?.channel) continue;
       queue = this.#queues.get(publish.item.channel);
       if (!queue) continue;
-      if (queue.isBroken) this.#repairQueue(queue, now);
+      this.#repairQueue(queue, now);
       // leave the delay check to `flush`, because for a lost connection `now` is only the time of its last message
       if (!queue.isIdle) this.#schedule(queue);
     }
@@ -292,19 +292,21 @@ export class PublishSender {
   /** Continues a broken queue with a new publisher session, once all answers have arrived. */
   #repairQueue(queue: PublishQueue, now: number): void {
     if (!queue.isBroken || queue.window.some((publish) => publish.state === 'sent')) return;
-    const windowLength = queue.window.length;
-    const { refusal } = queue;
-    const uncertain = queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
-    this.#windowCount -= windowLength;
-    this.#queuedCount += windowLength - uncertain.length;
-    for (const publish of uncertain) publish.end(uncertainOutcome(publish, 'an earlier publish to the channel failed'));
-    // once the channel has ended, only a message with an explicit id can succeed, because it may already be stored
-    for (const publish of refusal?.code === 'ended' ? queue.takeNumbered() : []) {
+    const refused = queue.firstRefused;
+    for (const publish of queue.window.filter((publish) => !publish.isNotStored))
+      this.#finish(queue, publish, uncertainOutcome(publish, 'an earlier publish to the channel failed'));
+    this.#windowCount -= queue.window.length;
+    this.#queuedCount += queue.window.length;
+    queue.startNewSession(this.#ports.random.name(PUBLISHER_NAME_BYTES));
+    // once the channel has ended, only a message with an explicit id can succeed, because it may already be stored;
+    // or one that was published after the refused one was sent, because the channel may have been cleared since
+    const hasEnded = refused?.lastError?.code === 'ended' && queue.usedAt <= refused.firstSentAt;
+    for (const publish of hasEnded ? queue.takeNumbered() : []) {
       this.#queuedCount--;
-      publish.end({ error: refusal! });
+      publish.end({ error: refused!.lastError! });
     }
     // a refusal ends a publish, but other causes could break sessions in an endless loop, so back off from the second in a row
-    if (!refusal && ++queue.tries > 1) this.#delay(queue, now);
+    if (!refused && ++queue.tries > 1) this.#delay(queue, now);
     else if (!queue.isIdle) this.#schedule(queue);
   }
 
@@ -360,7 +362,7 @@ export class PublishSender {
         queue.isBroken ||= !publish.hasExplicitId;
         this.#finish(queue, publish, uncertainOutcome(publish, 'no answer in time'));
       }
-      if (queue.isBroken) this.#repairQueue(queue, now);
+      this.#repairQueue(queue, now);
     }
   }
 
