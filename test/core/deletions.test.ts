@@ -240,6 +240,9 @@ test('nor does a slow attempt bring back a cleared message that has left the his
   outcomeOf(cluster, node, { explicitId: 'b', data: JSON.stringify('.'.repeat(400)) });
   t.is(outcomeOf(cluster, node, message), 'stored');
   t.deepEqual(historyIds(cluster, node), ['b']);
+  remove(t, cluster, node, null);
+  t.is(outcomeOf(cluster, node, message), 'stored');
+  t.deepEqual(historyIds(cluster, node), []);
   outcomeOf(cluster, node, { explicitId: 'a' });
   t.is(historyIds(cluster, node).at(-1), 'a');
 });

@@ -32,7 +32,11 @@ type Identified = Omit<NewMessage, 'channel' | 'data'>;
  */
 type RemovedId = 'free' | 'remember' | 'pass on';
 
+/** A slow attempt is recognised across this many clearings of its channel. */
+const CLEARINGS_KEPT = 8;
+
 interface Clearing {
+  readonly stamp: number;
   /** −∞ if another process has stored it. */
   readonly askedAt: number;
   readonly storedAt: number;
@@ -55,7 +59,7 @@ export class Deduplicator {
   #mayHaveDuplicates = new Set<Channel>();
   /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
   readonly #idUsedAgainAt = new WeakMap<Channel, number>();
-  readonly #lastClearings = new WeakMap<Channel, Clearing>();
+  readonly #lastClearings = new WeakMap<Channel, readonly Clearing[]>();
   readonly #slices: Slices;
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
@@ -195,7 +199,8 @@ export class Deduplicator {
   freeIds(channel: Channel, before: number, now: number): number[] {
     const stamp = channel.clearedStamp;
     const askedAt = channel.deletionNaming(null)?.askedAt ?? Number.NEGATIVE_INFINITY;
-    this.#lastClearings.set(channel, { askedAt, storedAt: now, before });
+    const earlier = this.#lastClearings.get(channel)?.filter(({ storedAt }) => now - storedAt < this.#idTtlMs) ?? [];
+    this.#lastClearings.set(channel, [...earlier, { stamp, askedAt, storedAt: now, before }].slice(-CLEARINGS_KEPT));
     const shown: number[] = [];
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
@@ -307,17 +312,21 @@ export class Deduplicator {
     return address ?? 'removed';
   }
 
-  /** Whether the publish began before the last clearing, which has freed its id, and retention has removed its entry. */
-  #wasRemovedAndCleared(channel: Channel, { entry, firstTriedAt }: EntryRequest): boolean {
-    const clearing = this.#lastClearings.get(channel);
-    if (clearing === undefined || entry.explicitId === '' || firstTriedAt + 1 >= clearing.askedAt) return false;
-    return this.#ids.has(hashOf(channel, entry, clearing.before)) || this.#ids.has(hashOfCleared(channel, entry));
+  /** Whether the publish began before a clearing, which has freed its id, and retention has removed its entry. */
+  #wasRemovedAndCleared(channel: Channel, request: EntryRequest): boolean {
+    const { entry } = request;
+    const hasFreedId = ({ before, stamp }: Clearing): boolean =>
+      this.#ids.has(hashOf(channel, entry, before)) || this.#ids.has(hashOfCleared(channel, entry, stamp));
+    const clearings = entry.explicitId === '' ? [] : (this.#lastClearings.get(channel) ?? []);
+    return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
   }
 
-  /** The publish began while the last clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
+  /** The publish began while a clearing was on its way. So it counts as new, although that may have deleted an earlier attempt. */
   mayHideEarlierAttempt(channel: Channel, { firstTriedAt }: EntryRequest): boolean {
-    const { askedAt = Number.NEGATIVE_INFINITY, storedAt = 0 } = this.#lastClearings.get(channel) ?? {};
-    return askedAt > Number.NEGATIVE_INFINITY && firstTriedAt + 1 >= askedAt && firstTriedAt + 1 < storedAt;
+    return (this.#lastClearings.get(channel) ?? []).some(
+      ({ askedAt, storedAt }) =>
+        askedAt > Number.NEGATIVE_INFINITY && firstTriedAt + 1 >= askedAt && firstTriedAt + 1 < storedAt,
+    );
   }
 
   /** `address`: of the message's entry; undefined if retention has removed it. */
@@ -400,7 +409,7 @@ export class Deduplicator {
   }
 }
 
-function wasTriedBefore(deletion: Deletion | undefined, { firstTriedAt }: EntryRequest): boolean {
+function wasTriedBefore(deletion: Pick<Deletion, 'askedAt'> | undefined, { firstTriedAt }: EntryRequest): boolean {
   // + 1, because the age of a request travels rounded to a millisecond
   return deletion !== undefined && firstTriedAt + 1 < deletion.askedAt;
 }
@@ -420,9 +429,9 @@ function hashOfWinner(channel: Channel, claim: Identified): number {
   return hashOfId(channel.name, claim.user, messageIdOf(claim), ~seedOf(channel.clearedStamp) - 1);
 }
 
-/** The same for a message that was removed after the channel's last clearing had freed its id. */
-function hashOfCleared(channel: Channel, message: Identified): number {
-  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(channel.clearedStamp) - 2);
+/** The same for a message that was removed after a clearing had freed its id, and while this one was the last. */
+function hashOfCleared(channel: Channel, message: Identified, clearedStamp = channel.clearedStamp): number {
+  return hashOfId(channel.name, message.user, messageIdOf(message), ~seedOf(clearedStamp) - 2);
 }
 
 /** Stands for a channel that was cleared, and then forgotten. No message has an empty id. */
