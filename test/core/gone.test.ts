@@ -153,6 +153,18 @@ test('a message that both sides of a split have stored is shown once, although b
   t.is(cluster.page(here, '', 'room', 10).entries.length, 1);
 });
 
+test('a slow attempt of a refused claim does not get the key that has become free, but a new call does', (t) => {
+  const cluster = new KeyedCluster(3, ROOMY);
+  cluster.set('lock', 'ann');
+  const claim = { key: 'lock', ifAbsent: true, explicitId: 'claim' };
+  const attempt = { ...claim, firstTriedAt: cluster.now };
+  cluster.run(100);
+  t.like(cluster.send('bob', attempt), { code: 'exists' });
+  cluster.set('lock', null);
+  t.like(cluster.send('bob', attempt), { code: 'exists' });
+  t.true(cluster.send('bob', claim).ok);
+});
+
 test('backups of an old and a new node give the same in either order', (t) => {
   const cluster = new KeyedCluster(1, { removedKeyTtlMs: 1_000 });
   const [node] = cluster.nodes as [TestNode];

@@ -8,6 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { newLogName } from '../../wire/log-name.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
+import { remember } from '../../wire/remember.js';
 import type { Random } from '../random.js';
 import {
   type AppendResult,
@@ -42,6 +43,7 @@ const MAY_BE_FREED = refusal(
   'copies',
   'this id was used before, and nodes that are down may know that the channel was cleared since; try later, or use another id',
 );
+const REFUSED_CLAIMS_MAX = 4_096;
 const NONE_BOUND: readonly Entry[] = [];
 
 interface OwnerPorts {
@@ -66,6 +68,8 @@ export class Owner {
   #slotsChangedAt = Number.NEGATIVE_INFINITY;
   /** The bound keys that were set since the last `takeBound`. */
   #bound: Entry[] = [];
+  /** When each of the latest claims was refused, by `nameOfClaim`. */
+  readonly #refusedClaims = new Map<string, number>();
 
   constructor(store: ChannelStore, copies: Copies, delivery: Delivery, journal: Journal | null, ports: OwnerPorts) {
     this.#store = store;
@@ -152,6 +156,7 @@ export class Owner {
     const refusedByState = this.#refusalByState(request.entry, slot);
     if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
+    if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
     if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
     this.#appendToLog(
       request,
@@ -175,8 +180,15 @@ export class Owner {
     return firstTriedAt < this.#slotsChangedAt && (wasTriedBeforeEnd || this.#copies.away.length > 0);
   }
 
+  /** Another attempt of this claim was refused. Its caller may have that answer, so this one must not get a key that is free by now. */
+  #wasRefused({ entry, firstTriedAt }: EntryRequest): boolean {
+    // + 1, because the age of a request travels rounded to a millisecond
+    return firstTriedAt + 1 < (this.#refusedClaims.get(nameOfClaim(entry)) ?? Number.NEGATIVE_INFINITY);
+  }
+
   /** The answer waits for the commit of the key's value, because until then that value may still lose to a later one. */
   #refuseClaimAfterCommit(request: EntryRequest, channel: Channel | undefined, now: number): void {
+    remember(this.#refusedClaims, nameOfClaim(request.entry), now, REFUSED_CLAIMS_MAX);
     const { entries, keys } = this.#store;
     const { stamp } = keys.of(request.entry.channel)!.newestOf(request.entry.key!)!;
     const [address] = channel === undefined ? [] : entries.between(channel, stamp, stamp);
@@ -294,4 +306,8 @@ export class Owner {
       this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));
     }
   }
+}
+
+function nameOfClaim({ channel, user, id, key }: Entry): string {
+  return JSON.stringify([channel, user, id, key]);
 }
