@@ -136,18 +136,23 @@ function haveSamePublisher(a: Entry, b: Entry): boolean {
   return a.numbering !== undefined && a.numbering[0] === b.numbering?.[0];
 }
 
+/** A reader of `room` with its old connection, and the next one, which has not confirmed the subscription yet. */
+function movingClient() {
+  const s = new ScriptedClient().start();
+  s.core.subscribe('room', '1~log-id-1.1');
+  const old = s.accept();
+  s.confirmSubscriptions();
+  s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 5_000 });
+  s.advance(1);
+  return { s, old, next: s.accept() };
+}
+
 for (const [reason, position] of [
   ['size', '1~log-id-1.2'],
   ['lost', '1~log-id-1.3~log-id-2-.1'],
 ] as const) {
   test(`a gap for \`${reason}\` on the new connection is not reported if the old one has dealt with it`, (t) => {
-    const s = new ScriptedClient().start();
-    s.core.subscribe('room', '1~log-id-1.1');
-    const old = s.accept();
-    s.confirmSubscriptions();
-    s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 5_000 });
-    s.advance(1);
-    const next = s.accept();
+    const { s, old, next } = movingClient();
     const gap = { type: 'gap', channel: 'room', reason, position } as const;
     s.receive(old, message('room', 'a', 'log-id-1.3'), ...(reason === 'lost' ? [gap] : []));
     // this finishes the move, and the gap follows
@@ -158,13 +163,7 @@ for (const [reason, position] of [
 }
 
 test('a gap that both connections report does not make the messages after it new again', (t) => {
-  const s = new ScriptedClient().start();
-  s.core.subscribe('room', '1~log-id-1.1');
-  const old = s.accept();
-  s.confirmSubscriptions();
-  s.receive(old, { type: 'move', url: 'http://b', afterMs: 0, deadlineMs: 5_000 });
-  s.advance(1);
-  const next = s.accept();
+  const { s, old, next } = movingClient();
   const gap = { type: 'gap', channel: 'room', reason: 'unknown', position: '1~log-id-1-.1' } as const;
   s.receive(old, gap, message('room', 'a', 'log-id-2.1~log-id-1-.1'));
   s.confirmSubscriptions(next);
