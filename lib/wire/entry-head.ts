@@ -88,7 +88,7 @@ export function versionAfter(version: string, time: number, change: (typeof CHAN
   // `~` sorts after the names of all logs, and seven digits hold tenths of a second until the year 2218
   const previous = version[STAMP_CHARS] === '~' ? Number.parseInt(version.slice(STAMP_CHARS + 1), 36) : 0;
   const least = Math.max(previous + 1, Math.floor(time / 100));
-  // the remainder tells the changes apart
+  // round up until `count % 3` is the index of the change
   const count = least + ((CHANGES.indexOf(change) + 2 * least) % 3);
   return `${version.slice(0, STAMP_CHARS)}~${count.toString(36).padStart(7, '0')}`;
 }

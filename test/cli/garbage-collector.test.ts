@@ -1,4 +1,4 @@
-/** `halod start` caps the young generation at 32 MiB, and keeps headroom in the old generation. */
+/** `halod start` caps the young generation at 32 MiB and leaves the old generation room to grow. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
