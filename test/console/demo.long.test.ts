@@ -47,7 +47,10 @@ testWithChromium(
         messages: odd.map((data) => ({ channel: 'room:kitchen', data })),
       });
       await page.locator('.said', { hasText: 'no nick' }).waitFor();
-      t.true(await readsLeftToRight(page.locator('.said', { hasText: 'pays 100' }), 'pays 100'), 'a nick reversed the text');
+      t.true(
+        await readsLeftToRight(page.locator('.said', { hasText: 'pays 100' }), 'pays 100'),
+        'a nick reversed the text',
+      );
       await page.fill('#users', '100');
       await page.waitForFunction(() => document.getElementById('node-count')!.textContent === '3');
       for (const screen of [PHONE, LAPTOP]) {
