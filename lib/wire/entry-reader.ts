@@ -1,7 +1,7 @@
 /** Reads entries, and checks those that come from peers or from disk. entry-bytes.ts has their layout, and writes them. */
 import { type BufferWithSlices, isLogId, isPublisher, malformed } from './bytes.js';
 import type { Data } from './client.js';
-import { type Entry, messageIdOf, type NewMessage, withoutData } from './entry.js';
+import { ANONYMOUS, type Entry, messageIdOf, type NewMessage, withoutData } from './entry.js';
 import { BACK_AT, createEntry, NO_PLACE, PLACE_BYTES, STAMPS_PER_MS, TAG_FOLLOWS } from './entry-bytes.js';
 import {
   DATA_IS_ASCII,
@@ -36,6 +36,10 @@ import { TAGGED_FIELDS, type TaggedFields } from './tagged-fields.js';
  */
 const NOT_FOR_BODIES = LOCAL_FLAGS | IS_FIRST | PART.run;
 
+/** For each ASCII code, 1 if it may be part of a log's name, and of a name that needs no escapes in JSON. */
+const IS_OF_LOG_ID = Uint8Array.from({ length: 128 }, (_, byte) => +isLogId(String.fromCharCode(byte).repeat(8)));
+const IS_PLAIN = Uint8Array.from({ length: 128 }, (_, byte) => +isPublisher(String.fromCharCode(byte)));
+
 const EMPTY = Buffer.alloc(0) as BufferWithSlices;
 
 /** Reads entries in place, without copying. All fields refer to the entry of the last `read`. */
@@ -50,13 +54,14 @@ export class EntryReader implements EntryBytes {
   previous = 0;
   slot: Slot = 0;
   seq = 0;
-  #logAt = 0;
-  #channelAt = 0;
-  #userAt = 0;
-  #publisherAt = 0;
-  #idAt = 0;
+  /** Where the fields begin. A name begins with its length. */
+  logAt = 0;
+  channelAt = 0;
+  userAt = 0;
+  publisherAt = 0;
+  idAt = 0;
   #kindAt = 0;
-  #dataAt = 0;
+  dataAt = 0;
   /** Consecutive entries usually have the same publisher, and then share this string. */
   #lastPublisher = '';
 
@@ -77,25 +82,25 @@ export class EntryReader implements EntryBytes {
     }
     this.previous = back === 0 ? 0 : this.s - back;
     this.slot = buffer[at]! | (buffer[at + 1]! << 8);
-    this.#logAt = at + 2;
+    this.logAt = at + 2;
     at += 10;
-    this.#channelAt = at;
+    this.channelAt = at;
     at += 1 + buffer[at]!;
-    this.#userAt = at;
+    this.userAt = at;
     if (this.#flags & HAS_USER) at += 1 + buffer[at]!;
-    this.#publisherAt = at;
+    this.publisherAt = at;
     this.seq = 0;
     if (this.#flags & IS_NUMBERED) {
       at += 1 + buffer[at]!;
       this.seq = readVarint(buffer, at);
       at = varintEnd;
     }
-    this.#idAt = at;
+    this.idAt = at;
     if (this.#flags & HAS_EXPLICIT_ID) at += 1 + buffer[at]!;
     this.#kindAt = at;
     let tag = this.#flags & HAS_KIND ? buffer[at++]! : 0;
     for (; tag & TAG_FOLLOWS; at += 2 + buffer[at + 1]!) tag = buffer[at]!;
-    this.#dataAt = at;
+    this.dataAt = at;
     return this;
   }
 
@@ -117,13 +122,13 @@ export class EntryReader implements EntryBytes {
     this.read(buffer, start);
     const flags = this.#flags;
     const isNumbered = (flags & IS_NUMBERED) !== 0;
-    // `#dataAt` is NaN if a name would end beyond the buffer, so the comparison must be negated
-    if (!(this.#dataAt <= start + this.length) || start + this.length > end) malformed('length');
-    if (buffer[this.#channelAt] === 0 || (isNumbered && (this.seq === 0 || buffer[this.#publisherAt] === 0)))
+    // `dataAt` is NaN if a name would end beyond the buffer, so the comparison must be negated
+    if (!(this.dataAt <= start + this.length) || start + this.length > end) malformed('length');
+    if (buffer[this.channelAt] === 0 || (isNumbered && (this.seq === 0 || buffer[this.publisherAt] === 0)))
       malformed('names');
     if (!isNumbered && !(flags & HAS_EXPLICIT_ID)) malformed('id');
     if (flags & HAS_KIND && this.#storedKind === undefined && buffer[this.#kindAt] !== TAG_FOLLOWS) malformed('kind');
-    if (start + this.length - this.#dataAt > LIMITS.entryDataBytesMax) malformed('data');
+    if (start + this.length - this.dataAt > LIMITS.entryDataBytesMax) malformed('data');
     return this;
   }
 
@@ -158,29 +163,29 @@ export class EntryReader implements EntryBytes {
   }
 
   get lengthWithoutData(): number {
-    return this.#dataAt - this.#start;
+    return this.dataAt - this.#start;
   }
 
   get log(): LogId {
-    return this.#buffer.latin1Slice(this.#logAt, this.#logAt + 8) as LogId;
+    return this.#buffer.latin1Slice(this.logAt, this.logAt + 8) as LogId;
   }
 
   get channel(): string {
-    return this.#name(this.#channelAt);
+    return this.#name(this.channelAt);
   }
 
   get user(): string {
-    return this.#flags & HAS_USER ? this.#name(this.#userAt) : '';
+    return this.#flags & HAS_USER ? this.#name(this.userAt) : '';
   }
 
   get publisher(): string {
     if (!(this.#flags & IS_NUMBERED)) return '';
-    if (!this.#nameIs(this.#publisherAt, this.#lastPublisher)) this.#lastPublisher = this.#name(this.#publisherAt);
+    if (!this.#nameIs(this.publisherAt, this.#lastPublisher)) this.#lastPublisher = this.#name(this.publisherAt);
     return this.#lastPublisher;
   }
 
   get explicitId(): string {
-    return this.#flags & HAS_EXPLICIT_ID ? this.#name(this.#idAt) : '';
+    return this.#flags & HAS_EXPLICIT_ID ? this.#name(this.idAt) : '';
   }
 
   get hasUser(): boolean {
@@ -192,7 +197,7 @@ export class EntryReader implements EntryBytes {
   }
 
   get data(): Data {
-    const [from, to] = [this.#dataAt, this.#start + this.length];
+    const [from, to] = [this.dataAt, this.#start + this.length];
     if (this.isErased) return 'null';
     if (this.#flags & DATA_IS_ASCII) return this.#buffer.latin1Slice(from, to);
     if (this.#flags & DATA_IS_BYTES) return Uint8Array.prototype.slice.call(this.#buffer, from, to);
@@ -208,7 +213,7 @@ export class EntryReader implements EntryBytes {
   }
 
   get hasTags(): boolean {
-    return this.#dataAt > this.#kindAt + 1;
+    return this.dataAt > this.#kindAt + 1;
   }
 
   /** The tagged fields; null if there are none. Tags of later releases are skipped. */
@@ -216,7 +221,7 @@ export class EntryReader implements EntryBytes {
     if (!this.hasTags) return null;
     const buffer = this.#buffer;
     const fields: Record<string, unknown> = {};
-    for (let at = this.#kindAt + 1; at < this.#dataAt; at += 2 + buffer[at + 1]!) {
+    for (let at = this.#kindAt + 1; at < this.dataAt; at += 2 + buffer[at + 1]!) {
       const field = TAGGED_FIELDS.find(({ tag }) => tag === (buffer[at]! & ~TAG_FOLLOWS));
       if (field !== undefined) fields[field.name] = field.parse(buffer.utf8Slice(at + 2, at + 2 + buffer[at + 1]!));
     }
@@ -264,7 +269,7 @@ export class EntryReader implements EntryBytes {
 
   /** Whether its data is `null` or was erased. */
   get isNull(): boolean {
-    return this.isErased || (this.#start + this.length - this.#dataAt === 4 && this.data === 'null');
+    return this.isErased || (this.#start + this.length - this.dataAt === 4 && this.data === 'null');
   }
 
   /** Whether it was deleted, so that its data is gone. */
@@ -274,7 +279,7 @@ export class EntryReader implements EntryBytes {
 
   /** Overwrites the data with zeros. The length stays the same, because copies of an entry are compared by length. */
   erase(): void {
-    this.#buffer.fill(0, this.#dataAt, this.#start + this.length);
+    this.#buffer.fill(0, this.dataAt, this.#start + this.length);
     this.#buffer[this.#start]! |= IS_ERASED;
     this.#flags |= IS_ERASED;
   }
@@ -288,24 +293,49 @@ export class EntryReader implements EntryBytes {
     return (this.#flags & IS_DUPLICATE) !== 0;
   }
 
+  /** Whether it is a stored message with JSON as its data, plain names and no further fields. */
+  get isOrdinary(): boolean {
+    if (this.#flags & (HAS_KIND | DATA_IS_BYTES) || this.s === 0 || !this.hasPlainNames) return false;
+    return isData(this.#buffer, this.dataAt, this.#start + this.length);
+  }
+
+  /** Whether its log and its names are within their limits, and have only ASCII characters that need no escapes in JSON. */
+  get hasPlainNames(): boolean {
+    for (let i = 0; i < 8; i++) if (!IS_OF_LOG_ID[this.#buffer[this.logAt + i]!]) return false;
+    return (
+      this.#isPlain(this.channelAt, LIMITS.channelBytesMax) &&
+      (!this.hasUser || this.#isPlain(this.userAt, LIMITS.userBytesMax) || this.isOfUser(ANONYMOUS)) &&
+      (this.seq === 0 ||
+        (this.#isPlain(this.publisherAt, LIMITS.publisherBytesMax) && Number.isSafeInteger(this.seq))) &&
+      (!this.hasExplicitId || this.#isPlain(this.idAt, LIMITS.messageIdBytesMax))
+    );
+  }
+
+  #isPlain(at: number, bytesMax: number): boolean {
+    const buffer = this.#buffer;
+    const length = buffer[at]!;
+    for (let i = at + 1; i <= at + length; i++) if (!IS_PLAIN[buffer[i]!]) return false;
+    return length > 0 && length <= bytesMax;
+  }
+
   // Callers nearly always know which names to expect, and comparing bytes costs less than creating strings.
 
   isOfLog(log: LogId): boolean {
-    const from = this.#logAt;
+    const from = this.logAt;
     for (let i = 0; i < 8; i++) if (this.#buffer[from + i] !== log.charCodeAt(i)) return false;
     return true;
   }
 
   isOfChannel(channel: string): boolean {
-    return this.#nameIs(this.#channelAt, channel);
+    return this.#nameIs(this.channelAt, channel);
   }
 
   isOfUser(user: string): boolean {
-    return this.#flags & HAS_USER ? this.#nameIs(this.#userAt, user) : user === '';
+    return this.#flags & HAS_USER ? this.#nameIs(this.userAt, user) : user === '';
   }
 
   isOfPublisher(publisher: string): boolean {
-    return this.#flags & IS_NUMBERED ? this.#nameIs(this.#publisherAt, publisher) : publisher === '';
+    return this.#flags & IS_NUMBERED ? this.#nameIs(this.publisherAt, publisher) : publisher === '';
   }
 
   isFrom(user: string, publisher: string): boolean {
@@ -313,7 +343,7 @@ export class EntryReader implements EntryBytes {
   }
 
   hasId(user: string, explicitId: string): boolean {
-    return this.hasExplicitId && this.#nameIs(this.#idAt, explicitId) && this.isOfUser(user);
+    return this.hasExplicitId && this.#nameIs(this.idAt, explicitId) && this.isOfUser(user);
   }
 
   /**
@@ -322,8 +352,7 @@ export class EntryReader implements EntryBytes {
    */
   toEntry(log: LogId, channel: string, others: string): Entry {
     const entry = createEntry(this, this.tagged, channel, this.#buffer, this.#start, log, this.s, this.time, others);
-    const isValid =
-      (this.#flags & DATA_IS_BYTES) !== 0 || isData(this.#buffer, this.#dataAt, this.#start + this.length);
+    const isValid = (this.#flags & DATA_IS_BYTES) !== 0 || isData(this.#buffer, this.dataAt, this.#start + this.length);
     if (!isValid) return withoutData(entry);
     return entry.hidden ? { ...entry, data: 'null' } : entry;
   }
@@ -373,8 +402,9 @@ export function readDelivered(bytes: Buffer, channel: string, others: string): E
 
 /** Like `readDelivered`, for an entry that is kept as bytes. Returns its channel. */
 export function checkDelivered({ buffer, start }: EntryBytes): string {
-  const { channel, user, explicitId, publisher, seq } = reader.readCheckedBody(buffer, start, buffer.length);
+  if (reader.readCheckedBody(buffer, start, buffer.length).hasPlainNames) return reader.channel;
   checkLog();
+  const { channel, user, explicitId, publisher, seq } = reader;
   return checkNames({ channel, user, explicitId, publisher, seq }).channel;
 }
 

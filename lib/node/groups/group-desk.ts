@@ -5,10 +5,10 @@ import type { Core } from '../../core/node.js';
 import { entryOf } from '../../core/patterns/items.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
 import { Consumer, type GroupLink, waitAtMost } from '../../wire/consumer.js';
-import type { Entry } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import type { ConsumeOptions, GroupBatch, GroupChannels, GroupGap, GroupInfo, WorkHandler } from '../../wire/groups.js';
+import type { PatternItem } from '../../wire/pattern-items.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
 
@@ -40,7 +40,7 @@ export class GroupDesk {
   }
 
   /** `signal`: the worker has gone. */
-  async next(name: string, fields: object, signal: AbortSignal): Promise<GroupBatch<Entry>> {
+  async next(name: string, fields: object, signal: AbortSignal): Promise<GroupBatch<PatternItem>> {
     const { limit, waitMs } = nextFrom(fields);
     if (this.#isLeaving || signal.aborted) throw plainError('draining');
     let withdraw = (): void => {};
@@ -56,10 +56,10 @@ export class GroupDesk {
       this.#waiting.delete(withdraw);
       signal.removeEventListener('abort', withdraw);
     });
-    const messages: Entry[] = [];
+    const messages: PatternItem[] = [];
     const gaps: GroupGap[] = [];
     for (const item of batch.items)
-      if (item.gap === undefined) messages.push(entryOf(item)!);
+      if (item.gap === undefined) messages.push(item);
       else gaps.push({ channel: item.channel || null, reason: item.gap });
     return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
   }
@@ -96,7 +96,7 @@ export class GroupDesk {
       ack: (request) => this.ack(name, request),
       next: async (request, signal) => {
         const batch = await this.next(name, request, signal);
-        return { ...batch, messages: batch.messages.map(wireMessageOf) };
+        return { ...batch, messages: batch.messages.map((item) => wireMessageOf(entryOf(item)!)) };
       },
     };
     return new Consumer(name, link, reads, handler, options, this.#consumers);

@@ -1,12 +1,16 @@
 /** Handles the calls below `/v1/groups`. */
 import type { ServerResponse } from 'node:http';
-import { entryJson } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
+import { batchJson } from '../groups/batch-json.js';
 import type { GroupDesk } from '../groups/group-desk.js';
 import { decoded, parseObject, readBody } from './request.js';
 
 /** `rest`: what follows `/v1/groups/`; null for the list. Returns the JSON of the answer. @throws HalodError */
-export async function callGroups(groups: GroupDesk, rest: string | null, response: ServerResponse): Promise<string> {
+export async function callGroups(
+  groups: GroupDesk,
+  rest: string | null,
+  response: ServerResponse,
+): Promise<string | Uint8Array> {
   if (rest === null) return JSON.stringify({ groups: await groups.list() });
   const { method } = response.req;
   const [, encoded, action] = /^([^/]*)(?:\/(next|ack))?$/.exec(rest) ?? [];
@@ -25,5 +29,5 @@ export async function callGroups(groups: GroupDesk, rest: string | null, respons
   if (response.destroyed) gone.abort();
   response.once('close', () => response.writableEnded || gone.abort());
   const { messages, ...others } = await groups.next(name, fields, gone.signal);
-  return `{"messages":[${messages.map(entryJson).join(',')}],${JSON.stringify(others).slice(1)}`;
+  return batchJson(messages, others);
 }

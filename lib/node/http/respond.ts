@@ -4,12 +4,12 @@ import type { Duplex } from 'node:stream';
 import { ERRORS, HalodError } from '../../wire/errors.js';
 import { refuseWithEvent } from './event-source.js';
 
-export function sendJson(response: ServerResponse, status: number, json: string): void {
+export function sendJson(response: ServerResponse, status: number, json: string | Uint8Array): void {
   if (response.headersSent || response.destroyed) return;
   response.writeHead(status, jsonHeaders(json)).end(json);
 }
 
-export function jsonHeaders(json: string): Record<string, string | number> {
+export function jsonHeaders(json: string | Uint8Array): Record<string, string | number> {
   return {
     'content-type': 'application/json; charset=utf-8',
     'content-length': Buffer.byteLength(json),

@@ -1,0 +1,104 @@
+/**
+ * Writes a batch of messages as JSON, from the bytes of their entries. Making a string of each field, and bytes of those again, would
+ * take a quarter of the time of a group's owner. The text is that of `entryJson`, which also writes all messages that are not ordinary.
+ */
+import { isUtf8 } from 'node:buffer';
+import { ByteWriter, bufferOver } from '../../wire/bytes.js';
+import { entryJson } from '../../wire/codec-client.js';
+import { ANONYMOUS } from '../../wire/entry.js';
+import type { EntryBytes } from '../../wire/entry-head.js';
+import { EntryReader } from '../../wire/entry-reader.js';
+
+const DIGITS = '0123456789abcdefghijklmnopqrstuvwxyz';
+/** Room for the names of the fields, for the numbers, and for the publisher a second time. */
+const EXTRA_BYTES = 256;
+
+class BatchWriter extends ByteWriter {
+  readonly #entry = new EntryReader();
+  /** Consecutive messages often have the same time. */
+  #time = -1;
+  #timeJson = '';
+
+  write(entries: readonly EntryBytes[], others: object): Uint8Array {
+    this.clear();
+    this.#utf8('{"messages":[');
+    for (const [i, { buffer, start }] of entries.entries()) {
+      const entry = this.#entry.read(buffer, start);
+      this.reserve(entry.length + EXTRA_BYTES);
+      if (i > 0) this.#ascii(',');
+      if (entry.isOrdinary) this.#message(entry);
+      else this.#utf8(entryJson(entry.toEntry(entry.log, entry.channel, '')));
+    }
+    this.#utf8(`],${JSON.stringify(others).slice(1)}`);
+    const json = bufferOver(this.slice(0, this.length));
+    // a faulty node may have stored data that is not UTF-8, which many parsers refuse
+    return isUtf8(json) ? json : Buffer.from(json.toString());
+  }
+
+  #message(entry: EntryReader): void {
+    const { buffer, seq } = entry;
+    this.#ascii('{"id":"');
+    this.#name(buffer, entry.hasExplicitId ? entry.idAt : entry.publisherAt);
+    if (!entry.hasExplicitId) this.#number('.', seq, 10);
+    this.#ascii('","channel":"');
+    this.#name(buffer, entry.channelAt);
+    this.#ascii('","data":');
+    this.at += buffer.copy(this.buffer, this.at, entry.dataAt, entry.start + entry.length);
+    this.#ascii(',"position":"1~');
+    this.#bytes(buffer, entry.logAt, 8);
+    this.#number('.', entry.s, 36);
+    if (entry.time !== this.#time) [this.#time, this.#timeJson] = [entry.time, `","time":${entry.time}`];
+    this.#ascii(this.#timeJson);
+    if (entry.hasUser && !entry.isOfUser(ANONYMOUS)) {
+      this.#ascii(',"user":"');
+      this.#name(buffer, entry.userAt);
+      this.#ascii('"');
+    }
+    if (seq > 0) {
+      this.#ascii(',"publisher":"');
+      this.#name(buffer, entry.publisherAt);
+      this.#number('","seq":', seq, 10);
+    }
+    this.#ascii('}');
+  }
+
+  #utf8(text: string): void {
+    this.reserve(3 * text.length);
+    this.at += this.buffer.write(text, this.at);
+  }
+
+  #ascii(text: string): void {
+    const { buffer, at } = this;
+    for (let i = 0; i < text.length; i++) buffer[at + i] = text.charCodeAt(i);
+    this.at += text.length;
+  }
+
+  #name(from: Buffer, at: number): void {
+    this.#bytes(from, at + 1, from[at]!);
+  }
+
+  #bytes(from: Buffer, start: number, length: number): void {
+    const { buffer, at } = this;
+    for (let i = 0; i < length; i++) buffer[at + i] = from[start + i]!;
+    this.at += length;
+  }
+
+  #number(prefix: string, value: number, radix: number): void {
+    this.#ascii(prefix);
+    for (let power = 1; power === 1 || power <= value; power *= radix) this.at++;
+    let at = this.at;
+    let rest = value;
+    do {
+      const higher = Math.floor(rest / radix);
+      this.buffer[--at] = DIGITS.charCodeAt(rest - higher * radix);
+      rest = higher;
+    } while (rest > 0);
+  }
+}
+
+const writer = new BatchWriter(1_024);
+
+/** An object with the entries as its `messages`, and the fields of `others`, which has at least one. */
+export function batchJson(entries: readonly EntryBytes[], others: object): Uint8Array {
+  return writer.write(entries, others);
+}
