@@ -42,3 +42,20 @@ test('a page that ends within an item is refused', (t) => {
       t.throws(() => unpackItems(packed.subarray(0, length)), { instanceOf: MalformedFrame });
   }
 });
+
+test('an entry with a log or a name that no node would have accepted is refused', (t) => {
+  const body = { channel: 'order:1', user: '', explicitId: '', publisher: 'p', seq: 7, data: '1' };
+  const place = { slot: 3, log: 'AbCdEf01' as LogId, s: 9, previous: 2, stamp: 5, isFirst: false };
+  const faulty = [
+    bytesOf(body, { ...place, log: 'AbCd"f01' as LogId }),
+    bytesOf({ ...body, publisher: 'a"b' }, place),
+    bytesOf({ ...body, publisher: 'p'.repeat(65) }, place),
+    bytesOf({ ...body, user: 'u'.repeat(201) }, place),
+    bytesOf({ ...body, explicitId: 'i'.repeat(129) }, place),
+    bytesOf({ ...body, seq: 2 ** 53 }, place),
+  ];
+  for (const buffer of faulty) {
+    const packed = packItems([entryItem(5, 3, body.channel, { buffer, start: 0 })]);
+    t.throws(() => unpackItems(packed), { instanceOf: MalformedFrame });
+  }
+});

@@ -19,7 +19,7 @@ import { ASK_AGAIN, type PatternRequests } from '../patterns/requests.js';
 import type { PeerNetwork } from '../peer-network.js';
 import type { PublishRouter } from '../routing/publish-router.js';
 import { COST, type Work } from '../slices.js';
-import { GroupLedger, type SavedLedger, type Task } from './ledger.js';
+import { GroupLedger, REACH, type SavedLedger, type Task } from './ledger.js';
 import { setAsideChannelOf } from './names.js';
 import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 
@@ -215,7 +215,7 @@ export class Group {
     const number = ++this.#readsBegun;
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
-    const query = { choice: this.#settings.choice, after, limit: LIMITS.patternPageMax, waitMs, isAlone: true };
+    const query = { choice: this.#settings.choice, after, limit: REACH, waitMs, isAlone: true };
     const cancel = this.#ports.reads.read(query, (result) => {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);

@@ -4,12 +4,12 @@
  */
 import { idToDelete } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
-import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
+import { compareItems, gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
-const REACH = 4_000;
+export const REACH = 4_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 const ANSWER_BYTES = 2 * 1024 * 1024;
 /** After this many tries a message is handed out alone, so that one which crashes its worker takes no others with it. */
@@ -49,6 +49,8 @@ export interface SavedLedger {
 }
 
 type OpenRecord = PatternPlace & Pick<Task, 'tries' | 'lease'>;
+
+const UNTRIED = { tries: 0, lease: null } as const;
 
 export class GroupLedger {
   /** In the order of their places. */
@@ -123,9 +125,10 @@ export class GroupLedger {
 
   /** `items`: all that follow `readUpTo`, up to the place `end`. `isWork` says which of them workers get. */
   add(items: readonly PatternItem[], end: PatternPlace, isWork: (item: PatternItem) => boolean): void {
+    const { isLoaded } = this;
     for (const item of items) {
       if (fieldsOf(item)?.isDeletion) this.#dropDeleted(item);
-      const record = comparePlaces(item, this.#upTo) > 0 ? { tries: 0, lease: null } : this.#takeRecordOf(item);
+      const record = isLoaded || comparePlaces(item, this.#upTo) > 0 ? UNTRIED : this.#takeRecordOf(item);
       if (record === undefined) continue;
       if (isWork(item)) this.#addTask(item, record, false);
       // a deleted value is still an item, because it removes its key
@@ -168,7 +171,7 @@ export class GroupLedger {
     // a gap only matters if a message that it stands for is open
     const isMissing = (record: PatternPlace): boolean =>
       record.stamp <= item.stamp && (item.channel === '' || slotOfPlace(record) === slotOfPlace(item));
-    return records.some(isMissing) ? { tries: 0, lease: null } : undefined;
+    return records.some(isMissing) ? UNTRIED : undefined;
   }
 
   #dropDeleted(deletion: PatternItem): void {
@@ -291,5 +294,5 @@ function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
 }
 
 function byPlace(a: Task, b: Task): number {
-  return comparePlaces(a.item, b.item);
+  return compareItems(a.item, b.item);
 }

@@ -11,6 +11,8 @@ import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
+/** Yielding takes about as long as a step. */
+const STEPS_AT_ONCE = 16;
 
 /** Calls `visit` for each selected channel that this node serves, and that has or had an entry after this stamp. */
 export function* visitChannels(
@@ -69,7 +71,7 @@ export class PatternBacklog {
     const items: PatternItem[] = [];
     let bytes = 0;
     let upTo = 0;
-    while (this.#queue.nearest !== undefined) {
+    for (let steps = 1; this.#queue.nearest !== undefined; steps++) {
       const queuedAt = this.#queue.nearest;
       const isFull = items.length >= limit || bytes >= PAGE_BYTES;
       if (isFull && queuedAt > upTo) return { items, upTo };
@@ -82,7 +84,7 @@ export class PatternBacklog {
         }
       }
       this.#enqueue(index);
-      yield COST.update;
+      if (steps % STEPS_AT_ONCE === 0) yield STEPS_AT_ONCE * COST.item;
     }
     return { items, upTo: this.upTo };
   }

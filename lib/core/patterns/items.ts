@@ -1,6 +1,5 @@
 /** Makes and measures the items that readers of many channels get. */
 import type { Entry } from '../../wire/entry.js';
-import { lengthOf } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
 import { entryItem, type PatternItem } from '../../wire/pattern-items.js';
 import type { PatternPlace } from '../../wire/pattern-position.js';
@@ -41,5 +40,5 @@ export function entryOf(item: PatternItem): Entry | undefined {
 }
 
 export function bytesOfItem(item: PatternItem): number {
-  return ITEM_BYTES + (item.gap === undefined ? 2 * lengthOf(item) : 0);
+  return ITEM_BYTES + 2 * item.length;
 }

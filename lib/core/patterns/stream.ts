@@ -5,7 +5,7 @@
 import type { ErrorBody } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
+import { compareItems, gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice, PatternMessageOf } from '../../wire/patterns.js';
 import { entryOf, RANKS } from './items.js';
@@ -173,10 +173,10 @@ export class PatternStream {
     for (const owner of this.#progress) owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
     const stamp = this.#missedUpTo;
     if (isNext(stamp)) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
-    items.sort(comparePlaces);
+    items.sort(compareItems);
     // several nodes may report the same gap, or the same retry of a late entry
     const isRepeat = (item: PatternItem, i: number): boolean =>
-      i > 0 && comparePlaces(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
+      i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
     const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
     const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
     window.append(this.#gapsUpTo < window.upTo ? merged : merged.map((item) => this.positionAt(item)), upTo);

@@ -5,7 +5,8 @@ import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern
 import { Deque } from '../memory/deque.js';
 import { bytesOfItem, fieldsOf } from './items.js';
 
-const PAGE_BYTES = 1024 * 1024;
+/** A page ends at this size, or at `each` for each item that it may have, if that is more. */
+const PAGE_BYTES = { all: 1024 * 1024, each: 1024 } as const;
 
 export class ItemWindow {
   /** The window has all items after `#from`, and up to the stamp `#upTo`. */
@@ -51,11 +52,13 @@ export class ItemWindow {
 
   /** Removes the oldest items until at most this many bytes are left, but none that follow `keptAfter`. */
   trim(bytesMax: number, keptAfter: PatternPlace): void {
-    while (this.#bytes > bytesMax && comparePlaces(this.#items.peek()!, keptAfter) <= 0) {
-      const { stamp, rank } = this.#items.peek()!;
-      this.#bytes -= bytesOfItem(this.#items.shift()!);
-      this.#from = { stamp, rank };
+    const end = this.#indexAfter(keptAfter);
+    let last: PatternItem | undefined;
+    while (this.#bytes > bytesMax && this.#items.first < end) {
+      last = this.#items.shift()!;
+      this.#bytes -= bytesOfItem(last);
     }
+    if (last !== undefined) this.#from = { stamp: last.stamp, rank: last.rank };
     for (const [name, stamp] of this.#deletions) {
       if (stamp > this.#from.stamp) break;
       this.#deletions.delete(name);
@@ -75,9 +78,10 @@ export class ItemWindow {
   /** Up to `limit` items that follow the place, and the place after them. */
   page(after: PatternPlace, limit: number): { readonly items: PatternItem[]; readonly end: PatternPlace } {
     const items: PatternItem[] = [];
+    const bytesMax = Math.max(PAGE_BYTES.all, limit * PAGE_BYTES.each);
     let bytes = 0;
     for (let i = this.#indexAfter(after); i < this.#items.end; i++) {
-      if (items.length >= limit || bytes >= PAGE_BYTES) return { items, end: items.at(-1)! };
+      if (items.length >= limit || bytes >= bytesMax) return { items, end: items.at(-1)! };
       const item = this.#deletions.size === 0 ? this.#items.at(i)! : this.#withoutDeleted(this.#items.at(i)!);
       if (item === null) continue;
       items.push(item);
