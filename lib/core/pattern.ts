@@ -1,10 +1,13 @@
 /** Patterns for channel names in tokens and in the option `channels`: `*` matches any characters. */
 
-/** Never backtracks, because it is enough if each star matches as few characters as possible. */
 export function matches(pattern: string, channel: string): boolean {
-  const parts = pattern.split('*');
+  return matchesParts(pattern.split('*'), channel);
+}
+
+/** `parts`: the texts around the stars. Never backtracks, because it is enough if each star matches as few characters as possible. */
+export function matchesParts(parts: readonly string[], channel: string): boolean {
   const first = parts[0]!;
-  if (parts.length === 1) return pattern === channel;
+  if (parts.length === 1) return first === channel;
   const last = parts[parts.length - 1]!;
   if (!channel.startsWith(first) || channel.length < first.length + last.length || !channel.endsWith(last))
     return false;
