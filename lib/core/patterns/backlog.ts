@@ -11,8 +11,8 @@ import { bytesOfItem, RANKS, storedItem } from './items.js';
 import type { Selection } from './selection.js';
 
 const PAGE_BYTES = 1024 * 1024;
-/** Yielding takes about as long as a step. */
-const STEPS_AT_ONCE = 16;
+/** Yielding takes longer than one of these steps. */
+const STEPS_AT_ONCE = { slots: 256, channels: 32, items: 16 } as const;
 
 /** Calls `visit` for each selected channel that this node serves, and that has or had an entry after this stamp. */
 export function* visitChannels(
@@ -21,13 +21,14 @@ export function* visitChannels(
   after: number,
   visit: (channel: Channel) => void,
 ): Generator<number, void> {
+  let [slots, channels] = [0, 0];
   for (const slot of store.slots) {
-    yield COST.glance;
+    if (++slots % STEPS_AT_ONCE.slots === 0) yield STEPS_AT_ONCE.slots * COST.glance;
     if (slot.lastStamp <= after || !slot.isServed) continue;
     for (const channel of [...slot.channels]) {
       const isNewer = Math.max(channel.lastStamp, channel.removedStamp) > after;
       if (isNewer && selection.includes(channel.name)) visit(channel);
-      yield COST.check;
+      if (++channels % STEPS_AT_ONCE.channels === 0) yield STEPS_AT_ONCE.channels * COST.check;
     }
   }
 }
@@ -84,7 +85,7 @@ export class PatternBacklog {
         }
       }
       this.#enqueue(index);
-      if (steps % STEPS_AT_ONCE === 0) yield STEPS_AT_ONCE * COST.item;
+      if (steps % STEPS_AT_ONCE.items === 0) yield STEPS_AT_ONCE.items * COST.item;
     }
     return { items, upTo: this.upTo };
   }
