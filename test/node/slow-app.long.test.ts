@@ -154,6 +154,18 @@ test('a numbered message that is sent again is not shown to the hook again, unle
   t.deepEqual(await stored(node, 'room'), ['a 1']);
 });
 
+test('a message that was not stored at first is stored as the hook has changed it then', async (t) => {
+  let calls = 0;
+  const node = await startApp(t, { onPublish: (_who, _channel, data) => `${data} ${++calls}` });
+  const claim = { channel: 'room', publisher: 'publisher', seq: 1, key: 'seat', ifAbsent: true, data: 'ann' };
+  await node.publish('room', 'bob', { key: 'seat' });
+  t.is((await post(node, '/v1/publish', claim)).status, 409);
+  await node.publish('room', null, { key: 'seat' });
+  t.is((await post(node, '/v1/publish', claim)).status, 200);
+  t.deepEqual(await node.channelState('room'), new Map([['seat', 'ann 1']]));
+  t.is(calls, 1);
+});
+
 test('the hook does not see the message that follows one which it could not check', async (t) => {
   const seen: unknown[] = [];
   const node = await startApp(t, {
