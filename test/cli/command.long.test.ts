@@ -8,10 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { REQUEST_TIMEOUT_MS } from '../../lib/cli/request.js';
 import { createNode } from '../../lib/index.js';
 import { TIMEOUTS } from '../../lib/wire/timeouts.js';
-import { unusedPort } from '../node/starting.js';
 import { run, start } from './running.js';
 
 const COMMANDS = [
@@ -132,14 +132,14 @@ test('with --json an error is one JSON object on stdout', async (t) => {
 });
 
 test('a command fails with exit code 1 if the node does not answer', async (t) => {
-  const url = `http://127.0.0.1:${await unusedPort()}`;
+  const url = `http://127.0.0.1:${await freePort()}`;
   const { code, stdout } = await run(['status', '--node', url, '--json']);
   t.is(code, 1);
   t.like(JSON.parse(stdout), { error: { code: 'unreachable' } });
 });
 
 test('subscribe says on stderr that no node answers, even with --json', async (t) => {
-  const url = `http://127.0.0.1:${await unusedPort()}`;
+  const url = `http://127.0.0.1:${await freePort()}`;
   const reader = start(['subscribe', 'room', '--node', url, '--json']);
   await reader.logged(/connecting: no connection/);
   reader.kill('SIGINT');
@@ -262,7 +262,7 @@ test.serial('a node with tokens but no API key says which calls need one', async
 });
 
 test('a node that starts alone reports that it serves, then warns that its seed does not answer', async (t) => {
-  const url = `http://127.0.0.1:${await unusedPort()}`;
+  const url = `http://127.0.0.1:${await freePort()}`;
   const node = start(['start', '--port', '0', '--seed', url, '--bootstrap', '--json']);
   t.regex(await node.line(() => true), /"event":"ready".*"cluster":"default"/);
   t.regex(await node.line((line) => line.includes('"warning"')), /nobody listens there|refused/);

@@ -2,9 +2,9 @@
 import { fork } from 'node:child_process';
 import { createServer } from 'node:http';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { until } from '../../bench/torture/harness/cluster.js';
 import { createNode } from '../../lib/index.js';
-import { unusedPort } from './starting.js';
 
 const PATIENCE_MS = 40_000;
 
@@ -28,7 +28,7 @@ async function untilAll(reports: Reports, alive: number, got: number): Promise<v
 
 test.serial('workers without seeds form one cluster, which notices when one of them dies', async (t) => {
   const reports: Reports = new Map();
-  startApp(t, reports, await unusedPort(), 4);
+  startApp(t, reports, await freePort(), 4);
   await untilAll(reports, 4, 4);
   process.kill([...reports.keys()][0]!, 'SIGKILL');
   await t.notThrowsAsync(untilAll(reports, 3, 4));
@@ -36,7 +36,7 @@ test.serial('workers without seeds form one cluster, which notices when one of t
 
 test.serial('the workers of two servers with the same seeds form one cluster', async (t) => {
   const reports: Reports = new Map();
-  const ports = [await unusedPort(), await unusedPort()];
+  const ports = [await freePort(), await freePort()];
   for (const port of ports)
     startApp(
       t,

@@ -3,11 +3,12 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
 import { CLOSE } from '../../lib/wire/errors.js';
 import { call, post, startCluster, startNode, TestSocket, TestStream, until } from './running.js';
-import { startWithoutWaiting, unusedPort } from './starting.js';
+import { startWithoutWaiting } from './starting.js';
 
 const SSE = { accept: 'text/event-stream' };
 
@@ -172,7 +173,7 @@ test('a node whose port is in use fails with EADDRINUSE', async (t) => {
 });
 
 test('a node whose seed does not answer warns that it waits, and joins once the seed runs', async (t) => {
-  const port = await unusedPort();
+  const port = await freePort();
   const { warnings } = startWithoutWaiting(t, { seeds: [`http://127.0.0.1:${port}`] });
   await until(() => warnings.length > 0);
   t.regex(warnings[0]!, /connection refused/);

@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { Core } from '../../lib/core/node.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
 import { startNode, within } from './running.js';
-import { unusedPort } from './starting.js';
 
 /** Rejects if the port is taken. */
 async function checkFree(host: string, port: number): Promise<void> {
@@ -26,7 +26,7 @@ const MOMENTS: Readonly<Record<string, (node: Node) => Promise<void>>> = {
 
 for (const [when, close] of Object.entries(MOMENTS)) {
   test.serial(`the start of a node that is closed ${when} ends, and its ports are free`, async (t) => {
-    const [host, port, adminPort] = ['localhost', await unusedPort(), await unusedPort()];
+    const [host, port, adminPort] = ['localhost', await freePort(), await freePort()];
     const options = completeOptions({ host, port, adminHost: host, adminPort });
     const node = new Node(options, (complete, identity, url, ports) => {
       return new Core(coreOptions(complete, identity, url), ports);
@@ -38,7 +38,7 @@ for (const [when, close] of Object.entries(MOMENTS)) {
 }
 
 test.serial('a closed node keeps no port that it is asked to share', async (t) => {
-  const [node, port] = [await startNode(t), await unusedPort()];
+  const [node, port] = [await startNode(t), await freePort()];
   await node.close();
   await node.share('127.0.0.1', port);
   await t.notThrowsAsync(checkFree('127.0.0.1', port));

@@ -1,10 +1,11 @@
 /** Requests that arrive while the node starts are answered once it is ready. */
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import test from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { Core } from '../../lib/core/node.js';
 import { coreOptions } from '../../lib/node/core-options.js';
@@ -37,14 +38,6 @@ async function statusLineOf(port: number, lines: readonly string[]): Promise<str
     await pause(1);
   }
   return 'the port was never open';
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 test('a WebSocket and a request that arrive before the node is ready are answered once it is', async (t) => {

@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo, Server } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket, WebSocketServer } from 'ws';
+import { freePort } from '../../bench/harness/servers.js';
 import { connect } from '../../lib/client/index.js';
 import type { Node } from '../../lib/index.js';
 import { peerUrlOf } from '../../lib/node/links/addresses.js';
@@ -17,7 +18,7 @@ import {
 } from '../../lib/wire/handshake.js';
 import { balance } from './balancer.js';
 import { startNode, until } from './running.js';
-import { startWithoutWaiting, unusedPort } from './starting.js';
+import { startWithoutWaiting } from './starting.js';
 
 async function listen(t: ExecutionContext, server: Server): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -106,7 +107,7 @@ test('releases without a common protocol are both named, within the length of a 
 test('nodes that advertise one load balancer and have it as their seed form a cluster, and warn', async (t) => {
   const ports: number[] = [];
   const { url } = await balance(t, ports);
-  for (let i = 0; i < 3; i++) ports.push(await unusedPort());
+  for (let i = 0; i < 3; i++) ports.push(await freePort());
   const started = ports.map((port) => startWithoutWaiting(t, { port, advertise: url, seeds: [url], relay: true }));
   for (const { warnings } of started) t.regex(await warned(warnings, /another node has the URL/), /--advertise/);
   await until(() => started.every(({ node }) => node.state === 'serving' && aliveAt(node) === 3));

@@ -1,19 +1,10 @@
 /** Starts a node without waiting until it serves, for tests in which no seed accepts it, or that need its first warnings. */
 import type { ExecutionContext } from 'ava';
-import { freePort } from '../../bench/harness/servers.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { Core } from '../../lib/core/node.js';
 import { coreOptions } from '../../lib/node/core-options.js';
 import { Node } from '../../lib/node/node.js';
-
-/**
- * A port for a node whose address must be known before it starts, or at which nothing may listen. It is outside the range from
- * which the kernel serves `port: 0`, so the nodes of other tests do not get it.
- */
-export function unusedPort(): Promise<number> {
-  return freePort();
-}
 
 export function startWithoutWaiting(t: ExecutionContext, options: GivenOptions): { node: Node; warnings: string[] } {
   const node = new Node(completeOptions({ port: 0, ...options }), (complete, identity, url, ports) => {

@@ -1,14 +1,15 @@
 /** Two members that reach their seed, but not each other. */
 import test from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { connect } from '../../lib/client/index.js';
 import { whenServing } from '../../lib/node/events.js';
 import { startNode, until } from './running.js';
-import { startWithoutWaiting, unusedPort } from './starting.js';
+import { startWithoutWaiting } from './starting.js';
 
 test('both nodes warn with the URLs, and a reader that gets nothing receives an error and is then disconnected', async (t) => {
   const seed = await startNode(t);
   const start = async () => {
-    const [port, advertise] = [await unusedPort(), `http://127.0.0.1:${await unusedPort()}`];
+    const [port, advertise] = [await freePort(), `http://127.0.0.1:${await freePort()}`];
     const started = startWithoutWaiting(t, { port, advertise, seeds: [seed.url], relay: true });
     await whenServing(started.node);
     return { ...started, address: `http://127.0.0.1:${port}` };

@@ -3,10 +3,10 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import { startProcess } from '../../lib/cli/processes.js';
 import { run, start } from '../cli/running.js';
 import { startNode, until } from '../node/running.js';
-import { unusedPort } from '../node/starting.js';
 import { openBy, startBalancer, startEcho, type TcpService } from './services.js';
 
 async function startCommand(t: ExecutionContext, { sockets }: TcpService, ...args: string[]) {
@@ -59,7 +59,7 @@ test.serial('sockets resume at the shared port of --workers, with a token from t
 
 test.serial("sockets resume among an app's workers, which have no port of their own", async (t) => {
   const service = await startEcho(t);
-  const port = await unusedPort();
+  const port = await freePort();
   let ready = 0;
   const worker = fileURLToPath(new URL('./app-worker.js', import.meta.url));
   const app = startProcess([process.execPath, worker, String(port), ...service.sockets], { onLine: () => ready++ });

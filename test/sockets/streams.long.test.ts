@@ -4,9 +4,9 @@ import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import test from 'ava';
 import { WebSocket } from 'ws';
+import { freePort } from '../../bench/harness/servers.js';
 import { createNode } from '../../lib/index.js';
 import { call, startNode, until } from '../node/running.js';
-import { unusedPort } from '../node/starting.js';
 import {
   FLOOD_BYTES,
   flood,
@@ -71,7 +71,7 @@ for (const way of ['plain', 'websocket', 'poll'] as const) {
   });
 
   test(`${way}: if the service is down, the socket does not open, and only the operator learns the address`, async (t) => {
-    const port = await unusedPort();
+    const port = await freePort();
     const node = await startNode(t, { sockets: [`service=127.0.0.1:${port}`] });
     const warning = once(node, 'warning');
     const client = openBy(t, way, node.url);
