@@ -41,10 +41,11 @@ export class LateEntries {
     const { entries, closed } = this.#store;
     const rank = channel.slot.number;
     const ghost = address === undefined ? null : { stamp: entries.stampOf(address), rank };
+    // only a reader that has changed sides in a split can lack the earlier entry of a duplicate, and it gets a gap
+    if (address !== undefined && entries.at(address).isDuplicate) return;
     // readers have had the message at the place of its retry, if its publisher has sent it again to this node
     const others = address === undefined ? [] : channel.otherEntriesOf(address);
     const retry = others.find((other) => entries.stampOf(other) > ghost!.stamp);
-    // a late duplicate counts like any entry, because a reader that has changed sides in a split may have got neither of the two
     if (ghost !== null && retry === undefined && ghost.stamp > closed.of(rank)) return;
     const place =
       retry === undefined
