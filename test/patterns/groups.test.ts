@@ -114,6 +114,35 @@ test('the indexes of an acknowledgement hold although a leased message is delete
   t.deepEqual(shown(cluster.next().items), ['c1']);
 });
 
+for (let tries = 1; tries <= LIMITS.groupTriesMax; tries++) {
+  for (const end of ['fails', 'crashes', 'has failed'] as const) {
+    test(`a message that is deleted when its worker ${end} in try ${tries} is neither handed out nor set aside`, (t) => {
+      const cluster = withGroup([], 3_000);
+      cluster.send('a1', { channel: 'order:a', explicitId: 'a1' });
+      for (let i = 1; i < tries; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });
+      const batch = cluster.next(100, 30_000);
+      t.deepEqual(shown(batch.items), ['a1']);
+      const wasSetAside = end === 'has failed' && tries === LIMITS.groupTriesMax;
+      if (end === 'has failed') cluster.ack(batch, { failed: [0] });
+      cluster.run(end === 'has failed' ? 30_000 : 0);
+      cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+      cluster.run(1_500);
+      if (end === 'fails') cluster.ack(batch, { failed: [0] });
+      t.deepEqual(cluster.next(100, 30_000).items, []);
+      t.like(cluster.status(), { lag: 0, setAside: wasSetAside ? 1 : 0 });
+    });
+  }
+}
+
+test('a message that is too large to become the data of another is set aside without `data`', (t) => {
+  const cluster = withGroup([]);
+  cluster.send('x'.repeat(LIMITS.dataBytesMax - 2), { channel: 'order:a', explicitId: 'large' });
+  for (let i = 0; i < LIMITS.groupTriesMax; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });
+  cluster.run(1_000);
+  const [copy] = shown(cluster.readAll('#failed:work', 'start').items);
+  t.like(copy, { channel: 'order:a', id: 'large', data: undefined });
+});
+
 test('a group gets a gap for messages that the history no longer has', (t) => {
   const cluster = new PatternCluster(3, { history: { messages: 1, bytes: 100_000, ageMs: 3_600_000 } });
   cluster.putGroup('order:*');

@@ -2,7 +2,7 @@
  * A group at the node that owns it. It reads its channels like any reader of a pattern, and hands the messages out to the workers
  * that wait. A worker gets its answer only after the ledger is stored, so the next owner knows each lease and acknowledgement.
  */
-import { entryJson } from '../../wire/codec-client.js';
+import { entryJson, wireMessageOf } from '../../wire/codec-client.js';
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
 import type { NodeId } from '../../wire/ids.js';
@@ -25,6 +25,9 @@ import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 
 /** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
 const IDLE_SAVE_MS = 60_000;
+
+/** After this time without a read, the group reads again before it passes a message on, in case that was deleted. */
+const STALE_MS = 1_000;
 
 /** Counting visits all open messages, so only the answer to `group-status` has figures. */
 export const NO_STATUS = { upTo: { stamp: 0, rank: 0 }, open: 0, leased: 0, setAside: 0 } as const;
@@ -70,6 +73,7 @@ export class Group {
   #readsBegun = 0;
   /** The number of the last read that has succeeded. */
   #readsDone = 0;
+  #readEndedAt = Number.NEGATIVE_INFINITY;
   readonly #beingSetAside = new Set<Task>();
   #usedAt: number;
   #isScheduled = false;
@@ -136,13 +140,16 @@ export class Group {
   *#advance(): Work {
     this.#isScheduled = false;
     if (!this.isCurrent) return this.end();
+    let mustLook = !this.#ledger.isLoaded;
     if (this.#ledger.isLoaded) {
       this.#serveCalls();
-      for (const task of this.#ledger.exhausted) this.#setAside(task);
+      const { exhausted } = this.#ledger;
+      mustLook = exhausted.length > 0 && this.#isStale;
+      if (!mustLook) for (const task of exhausted) this.#setAside(task);
       this.#save();
     }
     try {
-      this.#read();
+      this.#read(mustLook);
     } catch (error) {
       // a wrong clock may have put the ledger's position into the future
       if (!(error instanceof HalodError)) throw error;
@@ -170,12 +177,21 @@ export class Group {
       const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
       const until = time + this.#settings.leaseMs;
       const isRepeated = ledger.itemsOf(receipt) !== undefined;
+      if (this.#isStale && !this.#hasLooked(call) && !isRepeated) {
+        this.#waiting.push(call);
+        continue;
+      }
       if (!isRepeated) hasFreeWork &&= ledger.lease(receipt, limit, workers.length - i, until, time);
       const isOver = this.#now >= call.at + waitMs && (this.#hasLooked(call) || !ledger.hasRoom);
       if (isRepeated || hasFreeWork) this.#unsaved.push(call);
       else if (isOver) this.#answer(call);
       else this.#waiting.push(call);
     }
+  }
+
+  /** A full ledger cannot be read into, so it never counts as stale. */
+  get #isStale(): boolean {
+    return this.#ledger.hasRoom && this.#now - this.#readEndedAt > STALE_MS;
   }
 
   /** The ledger has all that was published before the call. */
@@ -206,10 +222,11 @@ export class Group {
     this.#version = this.#storage.version;
   }
 
-  #read(): void {
-    const isWanted = this.#waiting.length > 0 || this.#saving !== null;
+  /** `mustLook`: the group itself needs to know what has been published until now. */
+  #read(mustLook: boolean): void {
+    const isWanted = mustLook || this.#waiting.length > 0 || this.#saving !== null;
     if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
-    const mustNotWait = !this.#ledger.isLoaded || this.#waiting.some((call) => !this.#hasLooked(call));
+    const mustNotWait = mustLook || this.#waiting.some((call) => !this.#hasLooked(call));
     if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
     else if (this.#reading !== null) return;
     const number = ++this.#readsBegun;
@@ -220,6 +237,7 @@ export class Group {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);
       this.#readsDone = number;
+      this.#readEndedAt = this.#now;
       this.#onPage(result.value);
     });
     this.#reading = { waits: !mustNotWait, cancel };
@@ -248,7 +266,7 @@ export class Group {
     const entry = entryOf(task.item);
     const whole = entry === undefined ? JSON.stringify({ channel, gap }) : entryJson(entry);
     const fits = Buffer.byteLength(whole) <= LIMITS.dataBytesMax && isData(whole);
-    const data = fits ? whole : entryJson({ ...entry!, data: 'null' });
+    const data = fits ? whole : JSON.stringify({ ...wireMessageOf(entry!), data: undefined });
     const message = { channel: this.#setAsideChannel, user: '', publisher: '', seq: 0, data };
     const done = ({ ok }: { readonly ok: boolean }): void => {
       this.#beingSetAside.delete(task);

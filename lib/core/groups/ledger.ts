@@ -28,7 +28,7 @@ export interface Task {
   /** It is about to leave the list of all tasks. */
   hasEnded: boolean;
   /** A worker has the message, but its channel no longer does. The task only keeps its index in the lease, and ends with that. */
-  readonly isGone: boolean;
+  isGone: boolean;
 }
 
 interface WorkerLease {
@@ -176,9 +176,11 @@ export class GroupLedger {
 
   #dropDeleted(deletion: PatternItem): void {
     const id = idToDelete(fieldsOf(deletion)!);
-    const isDeleted = ({ item, lease }: Task): boolean =>
-      lease === null && item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
-    this.#remove(this.#queues.get(deletion.channel)?.filter(isDeleted) ?? []);
+    const isDeleted = ({ item }: Task): boolean =>
+      item.gap === undefined && (id === null || id === fieldsOf(item)!.deletedAs);
+    const deleted = this.#queues.get(deletion.channel)?.filter(isDeleted) ?? [];
+    for (const task of deleted) task.isGone = true;
+    this.#remove(deleted.filter(({ lease }) => lease === null));
   }
 
   #remove(tasks: readonly Task[]): void {
@@ -285,7 +287,7 @@ export class GroupLedger {
 function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
   const isHeld = ({ lease, dueAt, tries }: Task): boolean =>
     lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
-  // of a message that is gone only the slot is known, so its worker may have any channel of that slot
+  // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
   const busySlots = new Set(tasks.filter(({ isGone }) => isGone).map(({ item }) => slotOfPlace(item)));
   const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
   return tasks
