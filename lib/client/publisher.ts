@@ -23,6 +23,8 @@ import { loaderOf, TransportSelector } from './transports/transport-selector.js'
 export interface OutgoingMessage extends PublishOptions {
   readonly channel: string;
   readonly data: unknown;
+  /** The user whom readers see as the sender. It needs the API key. Like messages with an `id`, these are sent one at a time. */
+  readonly as?: string | undefined;
 }
 
 const OPTION_NAMES: readonly (keyof PublisherOptions)[] = [
@@ -34,7 +36,8 @@ const OPTION_NAMES: readonly (keyof PublisherOptions)[] = [
   'backoffCapMs',
   'onRefused',
 ];
-const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = ['channel', 'data', ...MESSAGE_OPTIONS];
+const FIELD_NAMES: readonly (keyof OutgoingMessage)[] = ['channel', 'data', 'as', ...MESSAGE_OPTIONS];
+const ID_BYTES = 12;
 
 /** How long to wait for the answer to `GET /v1/cluster`. */
 const TABLE_TIMEOUT_MS = 3_000;
@@ -72,7 +75,11 @@ export class Publisher {
   }
 
   /** Resolves once enough nodes have stored the message (their option `acks`). Rejects with a HalodError. */
-  publish(channel: string, data: unknown, options: PublishOptions = {}): Promise<PublishedResult> {
+  publish(
+    channel: string,
+    data: unknown,
+    options: Omit<OutgoingMessage, 'channel' | 'data'> = {},
+  ): Promise<PublishedResult> {
     return new Promise((resolve, reject) => {
       this.send({ channel, data, ...options }, (outcome) => {
         if ('error' in outcome) reject(new HalodError(outcome.error.code, outcome.error.message));
@@ -106,7 +113,10 @@ export class Publisher {
   send(message: OutgoingMessage, done: (outcome: PublishOutcome) => void): void {
     checkKeyOptions(message, FIELD_NAMES);
     checkOptions(message, FIELD_NAMES);
-    const item = itemOf(message.channel, message.data, message);
+    let item = itemOf(message.channel, message.data, message);
+    // nodes count the numbers of each user apart, so an id takes the place of the number
+    if (message.as !== undefined)
+      item = { ...item, as: message.as, id: item.id ?? this.#runtime.ports.random.name(ID_BYTES) };
     this.#runtime.run((now) => this.#core.publish(item, done, now));
   }
 

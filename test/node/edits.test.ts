@@ -113,6 +113,22 @@ test('the embedded node and the publisher refuse misspelled key options, and ign
   t.deepEqual((await node.history('room')).messages.map(dataOf), [2, 2]);
 });
 
+test('the publisher publishes and edits on behalf of users, in order with its own messages', async (t) => {
+  const node = await startNode(t);
+  const out = publisher(node.url);
+  t.teardown(() => out.close());
+  const senders = [undefined, 'ann', 'bob', undefined, 'ann'];
+  await out.publishMany(senders.map((as, data) => ({ channel: 'room', data, as })));
+  for (const as of ['ann', 'bob']) await out.publish('room', 'first', { id: 'same', as });
+  await out.publish('room', 'edited', { replaces: 'same', as: 'ann' });
+  const { messages } = await node.history('room');
+  t.deepEqual(messages.map(dataOf), [0, 1, 2, 3, 4, 'edited', 'first']);
+  t.deepEqual(
+    messages.map(({ user }) => user),
+    [...senders, 'ann', 'bob'],
+  );
+});
+
 test('a subscription of the node gets an edit as `edited`, and the removal of a key as a message with null', async (t) => {
   const node = await startNode(t);
   const { id } = await node.publish('room', 'helo');
