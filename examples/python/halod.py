@@ -222,7 +222,8 @@ class Halod:
         key = self._key() if callable(self._key) else self._key
         if key:
             headers["Authorization"] = f"Bearer {key}"
-        data = None if body is None else json.dumps(body).encode()
+        # escapes would count towards the limit of a message, so only halves of surrogate pairs get them
+        data = None if body is None else json.dumps(body, ensure_ascii=False).encode(errors="backslashreplace")
         try:
             return cast(HTTPResponse, urlopen(Request(url, data, headers, method=method), timeout=timeout))
         except HTTPError as answer:

@@ -63,6 +63,13 @@ say(raised(lambda: next(halod.subscribe("a", after="nonsense"))).code)`,
   t.deepEqual(await program.ended(), [[2, 3], [2, 3], 'gap', 'bad-position']);
 });
 
+testWithPython('text in other scripts may fill a message as in JavaScript', async (t) => {
+  const node = await startNode(t);
+  const { said } = python(t, [node.url], 'halod.publish("a", "\\xe9" * 30000 + "\\ud83d"); say("stored")');
+  await until(() => said.length > 0, 'the publish');
+  t.like((await node.history('a')).messages, [{ data: `${'é'.repeat(30_000)}\ud83d` }]);
+});
+
 testWithPython('an id is new in another channel, from another user, and after a clearing', async (t) => {
   const node = await startNode(t);
   await node.publish('a', 'first', { id: '1' });
