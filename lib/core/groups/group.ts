@@ -73,7 +73,8 @@ export class Group {
   #readsBegun = 0;
   /** The number of the last read that has succeeded. */
   #readsDone = 0;
-  #readEndedAt = Number.NEGATIVE_INFINITY;
+  /** When that read began. */
+  #lookedAt = Number.NEGATIVE_INFINITY;
   readonly #beingSetAside = new Set<Task>();
   #usedAt: number;
   #isScheduled = false;
@@ -191,7 +192,7 @@ export class Group {
 
   /** A full ledger cannot be read into, so it never counts as stale. */
   get #isStale(): boolean {
-    return this.#ledger.hasRoom && this.#now - this.#readEndedAt > STALE_MS;
+    return this.#ledger.hasRoom && this.#now - this.#lookedAt > STALE_MS;
   }
 
   /** The ledger has all that was published before the call. */
@@ -229,7 +230,7 @@ export class Group {
     const mustNotWait = mustLook || this.#waiting.some((call) => !this.#hasLooked(call));
     if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
     else if (this.#reading !== null) return;
-    const number = ++this.#readsBegun;
+    const [number, beganAt] = [++this.#readsBegun, this.#now];
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
     const query = { choice: this.#settings.choice, after, limit: REACH, waitMs, isAlone: true };
@@ -237,7 +238,7 @@ export class Group {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);
       this.#readsDone = number;
-      this.#readEndedAt = this.#now;
+      this.#lookedAt = beganAt;
       this.#onPage(result.value);
     });
     this.#reading = { waits: !mustNotWait, cancel };
