@@ -45,7 +45,8 @@ export interface Read {
   readonly texts: readonly string[];
 }
 
-export type ReaderEvent = { readonly at: number } & (
+/** `currentAt`: what was deleted before this time must not come. It is the start of the reading unless given. */
+export type ReaderEvent = { readonly at: number; readonly currentAt?: number } & (
   | { readonly type: 'message'; readonly text: string; readonly id: string; readonly user?: string | undefined }
   /** `id` is null if the channel was cleared. */
   | { readonly type: 'deleted'; readonly id: string | null }

@@ -36,6 +36,8 @@ export const WAIT_MS = 2_000;
 const ATTEMPT_MS = WAIT_MS + 2_000;
 const RETRY_MS = 200;
 const WORKERS = 2;
+/** docs/workers.md: a message may be handed out for this long after its deletion. */
+const GROUP_STALE_MS = 1_000;
 
 export class ManyReaders {
   readonly #ports: ManyPorts;
@@ -99,14 +101,18 @@ export class ManyReaders {
 
   #read(readings: readonly ReaderRecord[], after: string): void {
     const random = this.#random;
+    let askedAt = 0;
     this.#ask<{ items: SeenItem[]; position: string }>(
-      (door, done) => door.readPattern(this.#match, after, done),
+      (door, done) => {
+        askedAt = this.#ports.now();
+        door.readPattern(this.#match, after, done);
+      },
       ({ items, position }) => {
         for (const reading of readings) reading.subscribedAt = Math.min(reading.subscribedAt, this.#ports.now());
         // its process ends in the middle of a page, and the next one continues elsewhere after a while
         const restarts = !this.#isCalm && items.length > 0 && random.chance(0.15);
         const taken = restarts ? items.slice(0, 1 + random.below(items.length)) : items;
-        this.#record(readings, taken);
+        this.#record(readings, taken, askedAt);
         if (restarts) this.#node++;
         const pauseMs = restarts ? random.pick([1, 300, 3_000]) : 1;
         this.#ports.after(pauseMs, () => this.#read(readings, restarts ? taken.at(-1)!.position : position));
@@ -128,7 +134,7 @@ export class ManyReaders {
         if (!this.#isCalm && random.chance(0.02)) return this.#ports.after(RETRY_MS, again);
         const workMs = this.#isCalm ? 1 : random.pick([1, 1, 50]);
         const from = this.#ports.now();
-        this.#record(readings, items);
+        this.#record(readings, items, askedAt - GROUP_STALE_MS);
         for (const channel of new Set(items.map((item) => item.channel)))
           this.#history.jobs.push({ channel, from, to: Math.min(from + workMs, askedAt + LEASE_MS) });
         this.#ports.after(workMs, () => this.#ask<true>((door, done) => door.acknowledge(receipt, done), again));
@@ -136,11 +142,12 @@ export class ManyReaders {
     );
   }
 
-  #record(readings: readonly ReaderRecord[], items: readonly SeenItem[]): void {
+  #record(readings: readonly ReaderRecord[], items: readonly SeenItem[], currentAt: number): void {
     const at = this.#ports.now();
     for (const { channel, events } of items) {
       for (const reading of readings)
-        if (channel === '' || channel === reading.channel) reading.events.push(...events.map((e) => ({ ...e, at })));
+        if (channel === '' || channel === reading.channel)
+          reading.events.push(...events.map((e) => ({ ...e, at, currentAt })));
     }
   }
 

@@ -64,6 +64,13 @@ class Story {
     return this;
   }
 
+  /** The last reader has asked for its messages at this time. */
+  asks(at: number): this {
+    const reading = this.history.readings.pop()!;
+    this.history.readings.push({ ...reading, events: reading.events.map((e) => ({ ...e, currentAt: at * 1_000 })) });
+    return this;
+  }
+
   returns(at: number): this {
     const times = { calledAt: at * 1_000, subscribedAt: at * 1_000, endedAt: NEVER };
     this.history.readings.push({ user: 'ann', channel: 'room', ...times, events: [] });
@@ -120,6 +127,13 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     'in-order',
     two().reader(100, 'y', 'x').by('pattern'),
     two().reader(100, 'x', 'y').by('pattern'),
+  ],
+  [
+    'a group hands out a deleted message, unless a gap hides the deletion',
+    'gone-is-gone',
+    deleted().reader(100, 'x').by('group').asks(3),
+    deleted().reader(100, 'x').by('group').asks(1.5),
+    deleted().reader(100, 'x', 'gap').by('group').asks(3),
   ],
   [
     'a group repeats a message although nothing has failed',

@@ -281,12 +281,17 @@ class Judge {
     const screen = new Map<Write, string>();
     /** When each message first came, and when each gap did. */
     const [cameAt, gaps] = [new Map<Write, number>(), [] as number[]];
+    const lastGapAt = reading.events.findLast(({ type }) => type === 'gap')?.at ?? -NEVER;
     for (const event of reading.events) {
       if (event.type === 'gap') gaps.push(event.at);
       else if (event.type === 'deleted') {
         for (const [write, id] of screen) if (event.id === null || event.id === id) screen.delete(write);
       } else {
-        for (const write of this.#shown(event.text, reading.channel, where, reading.calledAt, event.at)) {
+        // docs/workers.md: a group still hands out a message that it has fetched if a gap hides the deletion
+        const mayMissDeletion =
+          reading.by === 'group' && lastGapAt >= (this.#writes.get(event.text)?.calledAt ?? NEVER);
+        const currentAt = (mayMissDeletion ? undefined : event.currentAt) ?? reading.calledAt;
+        for (const write of this.#shown(event.text, reading.channel, where, currentAt, event.at)) {
           if (reading.by !== undefined && !received.has(write))
             this.#checkOrder(channel, where, write, received.keys(), event.at);
           if (
