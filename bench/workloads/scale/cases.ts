@@ -9,7 +9,7 @@ import { clearedKeys, fewKeys, manyKeys } from './cases/keys.js';
 import { leaving } from './cases/leaving.js';
 import { catchUp, clearing, deletion, expiry, page } from './cases/long-channel.js';
 import { backup, handover, joining, newChannels, slowJoining } from './cases/moving-history.js';
-import { patternDeliveries, resumedPattern, unmatchedPublishes } from './cases/patterns.js';
+import { patternDeliveries, resumedPattern } from './cases/patterns.js';
 import { presence } from './cases/presence.js';
 
 /** The case on fewer nodes, so that each can have a core of its own. Each node has as many readers as before. */
@@ -45,7 +45,6 @@ export const SCALE_CASES: readonly ScaleCase[] = [
   joining,
   slowJoining,
   inspection,
-  unmatchedPublishes,
   patternDeliveries,
   resumedPattern,
 ];

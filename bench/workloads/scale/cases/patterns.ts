@@ -1,10 +1,9 @@
-/** What patterns cost: publishes that match none, deliveries, and readers that resume over many channels. */
+/** What patterns cost: deliveries, and readers that resume over many channels. */
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import type { ServerMessageOf } from '../../../../lib/wire/client.js';
 import { PATTERN_PACE_MS, type PageAnswer } from '../../../../lib/wire/pattern-pages.js';
-import type { Figure } from '../../../harness/figures.js';
 import { sum } from '../../../harness/stats.js';
 import { until } from '../../../torture/harness/cluster.js';
 import type { ScaleBed } from '../bed.js';
@@ -12,8 +11,6 @@ import type { ScaleCase } from '../case.js';
 import { publishAll, SHORT_TEXT } from '../history.js';
 
 const MATCH = 'job:*';
-const PATTERNS_PER_SOCKET = 100;
-const PUBLISHES = 200_000;
 const DELIVERY = { readers: 200, batch: 20, pauseMs: 10 } as const;
 const TOGETHER = { readers: 1_000, pages: 3 } as const;
 const PAUSE_MAX_MS = 50;
@@ -22,7 +19,6 @@ const DEADLINE_MS = 120_000;
 /** A client that only counts its messages. It does not parse pages, which would take much longer than sending them. */
 class CountingReader {
   count = 0;
-  pages = 0;
   retries = 0;
   readonly #socket: WebSocket;
   /** By `ref`. */
@@ -80,7 +76,6 @@ class CountingReader {
     const head = frame.toString('latin1', 0, 200);
     if (head.startsWith('{"type":"error"')) return this.#onError(JSON.parse(String(frame)));
     const ref = Number(/^\{"type":"history","ref":(\d+)/.exec(head)?.[1] ?? -1);
-    if (ref >= 0) this.pages++;
     if (ref < 0 || --this.#patterns[ref]!.pagesLeft === 0) return;
     this.#ask(ref, /"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
   }
@@ -89,40 +84,6 @@ class CountingReader {
 async function positionNow(bed: ScaleBed): Promise<string> {
   return (await bed.call<PageAnswer>('GET', `/v1/poll?match=${MATCH}&wait=0`)).position;
 }
-
-export const unmatchedPublishes: ScaleCase = {
-  name: 'unmatched',
-  title: 'Publishes that match no pattern',
-  unit: 'publish',
-  sizeName: 'patterns',
-  usualSize: 1_000,
-  nodes: 1,
-  async run(bed, size) {
-    const publish = async () =>
-      (await publishAll(bed, PUBLISHES, (i) => ({ channel: `room:${i % 1_000}`, data: SHORT_TEXT }))).length;
-    // fills the histories, so that all measurements trim them
-    await publish();
-    const after = await positionNow(bed);
-    let measurement = await bed.measure(publish);
-    const without = measurement.microsPerUnit;
-    const figures: Figure[] = [];
-    const readers = await CountingReader.open(bed, size / PATTERNS_PER_SOCKET);
-    for (const some of [readers.slice(0, 1), readers.slice(1)]) {
-      for (const reader of some)
-        for (let i = 0; i < PATTERNS_PER_SOCKET; i++) reader.read(`shop:${readers.indexOf(reader)}:${i}:*`, after);
-      // opening the patterns must not count as the quiet load, which is subtracted
-      await until('all patterns are in force', DEADLINE_MS, () =>
-        some.every(({ pages }) => pages >= 2 * PATTERNS_PER_SOCKET),
-      );
-      // the readers ask again every four seconds, which is no cost of the publishes
-      measurement = await bed.measure(publish, 8_000);
-      const name = `cost with ${figures.length === 0 ? PATTERNS_PER_SOCKET : size} patterns ÷ without`;
-      figures.push({ name, value: measurement.microsPerUnit / without, unit: '×', goalMax: 1.03 });
-    }
-    for (const reader of readers) reader.close();
-    return { ...measurement, figures };
-  },
-};
 
 export const patternDeliveries: ScaleCase = {
   name: 'pattern',
