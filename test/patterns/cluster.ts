@@ -49,7 +49,7 @@ export class PatternCluster extends KeyedCluster {
     const items: PatternItem[] = [];
     for (let position = after; ; ) {
       const page = this.read(pattern, position, node, limit);
-      if (page.items.length === 0) return { items, position: page.position };
+      if (page.items.length === 0) return { ...page, items };
       items.push(...page.items);
       position = page.position;
     }

@@ -2,6 +2,7 @@
 import test from 'ava';
 import { GROUP_PREFIX } from '../../lib/core/groups/names.js';
 import { LIMITS } from '../../lib/wire/limits.js';
+import { slotOf as slotIn } from '../../lib/wire/slot.js';
 import { PatternCluster, shown } from './cluster.js';
 
 /** Each message is `<channel><number>`. */
@@ -115,24 +116,45 @@ test('the indexes of an acknowledgement hold although a leased message is delete
 });
 
 for (let tries = 1; tries <= LIMITS.groupTriesMax; tries++) {
-  for (const end of ['fails', 'crashes', 'has failed'] as const) {
+  for (const end of ['fails', 'crashes', ...(tries < LIMITS.groupTriesMax ? ['has failed'] : [])]) {
     test(`a message that is deleted when its worker ${end} in try ${tries} is neither handed out nor set aside`, (t) => {
       const cluster = withGroup([], 3_000);
       cluster.send('a1', { channel: 'order:a', explicitId: 'a1' });
       for (let i = 1; i < tries; i++) cluster.ack(cluster.next(100, 30_000), { failed: [0] });
       const batch = cluster.next(100, 30_000);
       t.deepEqual(shown(batch.items), ['a1']);
-      const wasSetAside = end === 'has failed' && tries === LIMITS.groupTriesMax;
       if (end === 'has failed') cluster.ack(batch, { failed: [0] });
       cluster.run(end === 'has failed' ? 30_000 : 0);
       cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
       cluster.run(1_500);
       if (end === 'fails') cluster.ack(batch, { failed: [0] });
       t.deepEqual(cluster.next(100, 30_000).items, []);
-      t.like(cluster.status(), { lag: 0, setAside: wasSetAside ? 1 : 0 });
+      t.like(cluster.status(), { lag: 0, setAside: 0 });
     });
   }
 }
+
+test('a deleted message is not handed out although several pages lie before its deletion', (t) => {
+  const cluster = withGroup([]);
+  cluster.send('a1', { channel: 'order:a', explicitId: 'a1' });
+  cluster.ack(cluster.next(), { failed: [0] });
+  cluster.run(10_000);
+  for (let i = 0; i < 240; i++) cluster.send('x'.repeat(30_000), { channel: `order:${i}` });
+  cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+  cluster.run(1_500);
+  t.like(cluster.next(1).items, [{ channel: 'order:0' }]);
+});
+
+test('the deletion of a message that a worker has holds up no other channel of its slot', (t) => {
+  const cluster = withGroup([]);
+  const slotOf = (channel: string) => slotIn(channel, 64);
+  const neighbour = Array.from({ length: 2_000 }, (_, i) => `order:${i}`).find((c) => slotOf(c) === slotOf('order:a'))!;
+  cluster.send('a1', { channel: 'order:a', explicitId: 'a1' });
+  cluster.next();
+  cluster.send('a1', { channel: 'order:a', kind: 'deletion' });
+  cluster.send('other', { channel: neighbour });
+  t.deepEqual(shown(cluster.next(100, 1_000).items), ['other']);
+});
 
 test('a message that is too large to become the data of another is set aside without `data`', (t) => {
   const cluster = withGroup([]);

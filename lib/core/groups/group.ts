@@ -26,7 +26,7 @@ import type { GroupSettings, GroupStorage, StorageParts } from './storage.js';
 /** Without messages, the ledger is stored when its position has moved this far, so that it never gets too old. */
 const IDLE_SAVE_MS = 60_000;
 
-/** After this time without a read, the group reads again before it passes a message on, in case that was deleted. */
+/** Before the group passes a message on, it must have read the deletions that are older than this. */
 const STALE_MS = 1_000;
 
 /** Counting visits all open messages, so only the answer to `group-status` has figures. */
@@ -71,10 +71,10 @@ export class Group {
   /** The read that is under way. */
   #reading: { readonly waits: boolean; readonly cancel: () => void } | null = null;
   #readsBegun = 0;
-  /** The number of the last read that has succeeded. */
-  #readsDone = 0;
-  /** When that read began. */
-  #lookedAt = Number.NEGATIVE_INFINITY;
+  /** The last read that has reached the present or filled the ledger. */
+  #lastLook = { number: 0, beganAt: Number.NEGATIVE_INFINITY };
+  /** Since when messages wait to be set aside; null if none do. */
+  #exhaustedAt: number | null = null;
   readonly #beingSetAside = new Set<Task>();
   #usedAt: number;
   #isScheduled = false;
@@ -141,16 +141,13 @@ export class Group {
   *#advance(): Work {
     this.#isScheduled = false;
     if (!this.isCurrent) return this.end();
-    let mustLook = !this.#ledger.isLoaded;
     if (this.#ledger.isLoaded) {
       this.#serveCalls();
-      const { exhausted } = this.#ledger;
-      mustLook = exhausted.length > 0 && this.#isStale;
-      if (!mustLook) for (const task of exhausted) this.#setAside(task);
+      this.#setAsideExhausted();
       this.#save();
     }
     try {
-      this.#read(mustLook);
+      this.#read();
     } catch (error) {
       // a wrong clock may have put the ledger's position into the future
       if (!(error instanceof HalodError)) throw error;
@@ -178,7 +175,7 @@ export class Group {
       const { receipt, limit, waitMs } = call.request as PatternMessageOf<'group-next'>;
       const until = time + this.#settings.leaseMs;
       const isRepeated = ledger.itemsOf(receipt) !== undefined;
-      if (this.#isStale && !this.#hasLooked(call) && !isRepeated) {
+      if (!isRepeated && this.#isStaleAt(call.at)) {
         this.#waiting.push(call);
         continue;
       }
@@ -190,14 +187,14 @@ export class Group {
     }
   }
 
-  /** A full ledger cannot be read into, so it never counts as stale. */
-  get #isStale(): boolean {
-    return this.#ledger.hasRoom && this.#now - this.#lookedAt > STALE_MS;
+  /** A full ledger takes no more items, so it never counts as stale. */
+  #isStaleAt(time: number): boolean {
+    return this.#ledger.hasRoom && time - this.#lastLook.beganAt > STALE_MS;
   }
 
   /** The ledger has all that was published before the call. */
   #hasLooked({ readsBefore }: Call): boolean {
-    return this.#readsDone > readsBefore;
+    return this.#lastLook.number > readsBefore;
   }
 
   #answer({ from, request }: Call): void {
@@ -223,23 +220,22 @@ export class Group {
     this.#version = this.#storage.version;
   }
 
-  /** `mustLook`: the group itself needs to know what has been published until now. */
-  #read(mustLook: boolean): void {
-    const isWanted = mustLook || this.#waiting.length > 0 || this.#saving !== null;
+  #read(): void {
+    const mustLook = !this.#ledger.isLoaded || this.#exhaustedAt !== null;
+    const isWanted = this.#exhaustedAt !== null || this.#waiting.length > 0 || this.#saving !== null;
     if (this.#hasEnded || !isWanted || !this.#ledger.hasRoom) return;
     const mustNotWait = mustLook || this.#waiting.some((call) => !this.#hasLooked(call));
     if (this.#reading?.waits && mustNotWait) this.#reading.cancel();
     else if (this.#reading !== null) return;
-    const [number, beganAt] = [++this.#readsBegun, this.#now];
+    const look = { number: ++this.#readsBegun, beganAt: this.#now };
     const after = formatPlace(this.#ledger.readUpTo);
     const waitMs = mustNotWait ? 0 : TIMEOUTS.pollWaitMs;
     const query = { choice: this.#settings.choice, after, limit: REACH, waitMs, isAlone: true };
     const cancel = this.#ports.reads.read(query, (result) => {
       this.#reading = null;
       if (!result.ok) return this.end(result.error);
-      this.#readsDone = number;
-      this.#lookedAt = beganAt;
       this.#onPage(result.value);
+      if (!result.value.hasMore || !this.#ledger.hasRoom) this.#lastLook = look;
     });
     this.#reading = { waits: !mustNotWait, cancel };
   }
@@ -258,6 +254,14 @@ export class Group {
     const entry = fieldsOf(item);
     if (entry === undefined) return true;
     return !entry.isRepeat && (entry.kind === undefined || (entry.kind === 'end' && !entry.isNull));
+  }
+
+  #setAsideExhausted(): void {
+    const { exhausted } = this.#ledger;
+    this.#exhaustedAt ??= this.#now;
+    if (exhausted.length > 0 && this.#isStaleAt(this.#exhaustedAt)) return;
+    this.#exhaustedAt = null;
+    for (const task of exhausted) this.#setAside(task);
   }
 
   #setAside(task: Task): void {

@@ -288,7 +288,9 @@ function freeQueuesOf(tasks: readonly Task[], time: number): Task[][] {
   const isHeld = ({ lease, dueAt, tries }: Task): boolean =>
     lease !== null || dueAt > time || tries >= LIMITS.groupTriesMax;
   // a new owner knows only the slot of a message that is gone, so its worker may have any channel of that slot
-  const busySlots = new Set(tasks.filter(({ isGone }) => isGone).map(({ item }) => slotOfPlace(item)));
+  const busySlots = new Set(
+    tasks.filter(({ isGone, item }) => isGone && item.gap !== undefined).map(({ item }) => slotOfPlace(item)),
+  );
   const isInBusySlot = ({ item }: Task): boolean => busySlots.size > 0 && busySlots.has(slotOfPlace(item));
   return tasks
     .filter((task) => task === task.queue[0] && !task.queue.some(isHeld) && !isInBusySlot(task))

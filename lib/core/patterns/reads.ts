@@ -44,6 +44,8 @@ export interface PatternPage {
   /** Readers share them, so an encoding of an item can be cached. `formatPlace(item)` is the position after one. */
   readonly items: readonly PatternItem[];
   readonly position: string;
+  /** The page ends before the stamp that the owners have closed for it. */
+  readonly hasMore: boolean;
 }
 
 export interface ReadParts extends RequestParts {
@@ -310,7 +312,7 @@ export class PatternReads {
       // the position is later than all entries so far, and all owners must have closed it
       if (!stream.isCatchingUp) read.after ??= placeAfter(stream.closedUpTo);
       return read.after !== null && read.after.stamp <= stream.agreedUpTo
-        ? { items: [], position: formatPlace(read.after) }
+        ? { items: [], position: formatPlace(read.after), hasMore: false }
         : null;
     }
     const page = window.page(read.after!, read.limit);
@@ -319,7 +321,8 @@ export class PatternReads {
     const end = stream.positionAt(page.end);
     if (items.length === 0) read.after = end;
     const mayBeEmpty = stream.isComplete && this.#parts.slices.now >= read.waitsUntil;
-    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(end) } : null;
+    const hasMore = stream.isCatchingUp || window.hasAfter(end);
+    return items.length > 0 || mayBeEmpty ? { items, position: formatPlace(end), hasMore } : null;
   }
 
   nextWakeAt(): number {
