@@ -14,7 +14,7 @@ import { median } from '../harness/stats.js';
 const PATTERN_COUNTS = [0, 0, 100, 10_000] as const;
 /** The patterns have these shapes in turn, with a number for N. All but the last begin like the channels. */
 const SHAPES = ['room:N:*', 'room:*:N', 'room:*:N:*', '*:seat:N'] as const;
-const CHANNELS = Array.from({ length: 1_000 }, (_, i) => `room:${i}`);
+const PER_TURN = 1_000;
 const AT_ONCE = 100;
 const DATA = 'x'.repeat(126);
 const RATIO_MAX = 1.03;
@@ -34,33 +34,38 @@ async function nodeWith(patterns: number): Promise<Node> {
 }
 
 /** Publishes to each channel. Returns how long that took. */
-async function turnOf(node: Node): Promise<number> {
+async function turnOf(node: Node, channels: readonly string[]): Promise<number> {
   const beganAt = performance.now();
-  for (let from = 0; from < CHANNELS.length; from += AT_ONCE)
-    await Promise.all(CHANNELS.slice(from, from + AT_ONCE).map((channel) => node.publish(channel, DATA)));
+  for (let from = 0; from < channels.length; from += AT_ONCE)
+    await Promise.all(channels.slice(from, from + AT_ONCE).map((channel) => node.publish(channel, DATA)));
   return performance.now() - beganAt;
 }
 
 const command = new Command('npm run bench:unmatched --')
   .description('compare the time of a publish on nodes with and without patterns that it does not match')
-  .option('--rounds <N>', 'turns of each node, of which the first quarter warms up', wholeNumber(4), 800);
+  .option('--rounds <N>', 'turns of each node, of which the first quarter warms up', wholeNumber(4), 800)
+  .option(
+    '--channels <N>',
+    'channels in use; a node remembers up to 10,000 that match no pattern',
+    wholeNumber(1),
+    1_000,
+  );
 
-await run<{ readonly rounds: number }>(command, async ({ rounds }) => {
+await run<{ readonly rounds: number; readonly channels: number }>(command, async ({ rounds, channels }) => {
   const nodes = await Promise.all(PATTERN_COUNTS.map(nodeWith));
   const progress = new Progress();
   const times: number[][] = [];
   for (let round = 0; round < rounds; round++) {
     progress.show(`round ${round + 1} of ${rounds}`);
+    const names = Array.from({ length: PER_TURN }, (_, i) => `room:${(round * PER_TURN + i) % channels}`);
     const ms: number[] = [];
     for (const place of nodes.keys()) {
       const i = (place + round) % nodes.length;
-      ms[i] = await turnOf(nodes[i]!);
+      ms[i] = await turnOf(nodes[i]!, names);
     }
     if (round >= rounds / 4) times.push(ms);
   }
-  progress.done(
-    `${((1e3 * median(times.map(([ms]) => ms!))) / CHANNELS.length).toFixed(1)} µs a publish without patterns`,
-  );
+  progress.done(`${((1e3 * median(times.map(([ms]) => ms!))) / PER_TURN).toFixed(1)} µs a publish without patterns`);
   const figures = PATTERN_COUNTS.slice(1).map((count, i) => ({
     name: `with ${count} patterns ÷ without`,
     value: median(times.map((ms) => ms[i + 1]! / ms[0]!)),
