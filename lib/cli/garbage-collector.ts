@@ -10,7 +10,7 @@ import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 const SEMI_SPACE_MIB = 32;
 /**
  * V8 lets the old generation grow by as little as a tenth between major GCs, but begins the next one while there is still room for
- * the young generation. This headroom keeps V8 from running several major GCs per second on a small, busy heap.
+ * the young generation. Without this headroom, V8 runs several major GCs per second when a small heap is under load.
  */
 const OLD_GROWTH_MIB = 3 * SEMI_SPACE_MIB;
 /** Below the minimum the heap is so large that a tenth is enough. The maximum is V8's own. */

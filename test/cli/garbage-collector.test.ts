@@ -1,4 +1,4 @@
-/** `halod start` caps the young generation at 32 MiB and leaves the old generation room to grow. */
+/** `halod start` limits the young generation to 32 MiB, and lets the old generation grow between major GCs. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
