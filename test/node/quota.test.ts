@@ -85,6 +85,25 @@ test("when a turn's time for clients is used up, others wait in a queue that is 
   t.deepEqual(resumed, ['a', 'other address', 'b']);
 });
 
+test('a connection may use a longer turn only while no other one sends or waits', async (t) => {
+  const clock = new Clock();
+  const budget = new TurnBudget(clock.read);
+  const [busy, other] = [0, 1].map((): Pausable => ({ pause: () => undefined, resume: () => undefined }));
+  const isPausedAfter = (ms: number, connection: Pausable): boolean => {
+    clock.now += ms;
+    return budget.pauseIfUsedUp(connection, '', '');
+  };
+  t.false(isPausedAfter(0, busy!));
+  t.false(isPausedAfter(24, busy!));
+  t.true(isPausedAfter(1, busy!));
+  budget.delete(busy!);
+  await new Promise(setImmediate);
+
+  t.false(isPausedAfter(0, busy!));
+  t.false(isPausedAfter(1, other!));
+  t.true(isPausedAfter(4, busy!));
+});
+
 test('what a request does after an `await` counts towards the time of its turn', async (t) => {
   const clock = new Clock();
   const budget = new TurnBudget(clock.read);

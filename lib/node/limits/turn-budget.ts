@@ -12,13 +12,17 @@ import type { Pausable } from './quota.js';
  * costs as much as a small message, but 500 clients that publish at full speed still get as much done as with 20 ms.
  */
 const CLIENT_TIME_PER_TURN_MS = 5;
+/** A connection that has a turn to itself may use more, so that more of its messages share one write to each reader. */
+const LONE_CLIENT_TIME_MS = 25;
 
 export class TurnBudget {
   readonly #now: () => number;
   readonly #queue = new FairQueue<Pausable, never>();
   /** False until a client has sent something in this turn. */
   #isCounting = false;
-  #endsAt = 0;
+  #beganAt = 0;
+  /** The only connection that has sent something in this turn; undefined if none has, and null if several have. */
+  #lone: Pausable | null | undefined;
 
   constructor(now: () => number) {
     this.#now = now;
@@ -26,8 +30,9 @@ export class TurnBudget {
 
   /** If the time of this turn is used up, pauses the connection until a later turn, and returns true. */
   pauseIfUsedUp(connection: Pausable, user: string, address: string): boolean {
+    this.#lone = this.#lone === undefined || this.#lone === connection ? connection : null;
     if (!this.#isCounting) this.#begin();
-    else if (this.#now() >= this.#endsAt) {
+    else if (this.#isUsedUp) {
       connection.pause();
       // null: it is not in the queue yet
       if (this.#queue.messagesOf(connection) === null) this.#queue.add(connection, user, address);
@@ -46,14 +51,20 @@ export class TurnBudget {
     if (this.#queue.size > 0) this.#queue.delete(connection);
   }
 
+  get #isUsedUp(): boolean {
+    const isAlone = this.#lone !== null && this.#queue.size === 0;
+    return this.#now() - this.#beganAt >= (isAlone ? LONE_CLIENT_TIME_MS : CLIENT_TIME_PER_TURN_MS);
+  }
+
   #begin(): void {
     this.#isCounting = true;
-    this.#endsAt = this.#now() + CLIENT_TIME_PER_TURN_MS;
+    this.#beganAt = this.#now();
     setImmediate(this.#onNextTurn);
   }
 
   readonly #onNextTurn = (): void => {
     this.#isCounting = false;
+    this.#lone = undefined;
     if (this.#queue.size === 0) return;
     this.#begin();
     this.#resumeNext();
@@ -67,7 +78,7 @@ export class TurnBudget {
   /** A request may continue in promises, whose time counts too, so the next connection is resumed only after they have run. */
   readonly #resumeAfterPromises = (): void => {
     process.nextTick(() => {
-      if (this.#now() < this.#endsAt) this.#resumeNext();
+      if (!this.#isUsedUp) this.#resumeNext();
     });
   };
 }
