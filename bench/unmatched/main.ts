@@ -44,12 +44,7 @@ async function turnOf(node: Node, channels: readonly string[]): Promise<number> 
 const command = new Command('npm run bench:unmatched --')
   .description('compare the time of a publish on nodes with and without patterns that it does not match')
   .option('--rounds <N>', 'turns of each node, of which the first quarter warms up', wholeNumber(4), 800)
-  .option(
-    '--channels <N>',
-    'channels in use; a node remembers up to 10,000 that match no pattern',
-    wholeNumber(1),
-    1_000,
-  );
+  .option('--channels <N>', 'channels in use', wholeNumber(1), 1_000);
 
 await run<{ readonly rounds: number; readonly channels: number }>(command, async ({ rounds, channels }) => {
   const nodes = await Promise.all(PATTERN_COUNTS.map(nodeWith));

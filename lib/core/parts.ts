@@ -194,7 +194,7 @@ export class Parts implements ClusterParts {
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
-        this.feeds.onEntries(channel, entries);
+        this.feeds.onEntries(channel.name, entries);
         this.patterns.sources.onEntries(channel, entries);
       },
       onLate: (channel, address) => this.patterns.sources.onLate(channel, address),

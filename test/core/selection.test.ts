@@ -12,7 +12,7 @@ const CHOICE = fc.oneof(
 test('it finds exactly the selections that include a channel, also after others were deleted', (t) => {
   const check = fc.property(
     fc.array(fc.tuple(CHOICE, fc.boolean()), { size: 'medium' }),
-    fc.array(NAME),
+    fc.array(fc.record({ name: NAME })),
     (choices, channels) => {
       const index = new SelectionIndex<{ selection: Selection }>();
       const values = choices.map(([choice, stays]) => ({ selection: new Selection(choice), stays }));
@@ -22,7 +22,7 @@ test('it finds exactly the selections that include a channel, also after others 
       }
       for (const value of values) if (!value.stays) index.delete(value);
       return channels.every((channel) => {
-        const expected = values.filter(({ selection, stays }) => stays && selection.includes(channel));
+        const expected = values.filter(({ selection, stays }) => stays && selection.includes(channel.name));
         const found = index.find(channel);
         return (found?.size ?? 0) === expected.length && expected.every((value) => found!.has(value));
       });
@@ -43,7 +43,7 @@ for (const shape of ['order:N:*', 'order:*:N', '*:N', 'order:*:N:*']) {
     const index = new SelectionIndex<{ selection: Selection }>();
     for (let n = 0; n < 1_000; n++)
       index.add({ selection: new Counting({ names: [shape.replace('N', `${n}`)], isLiteral: false }) });
-    t.is(index.find(shape.replace('N', '17').replaceAll('*', 'x'))?.size, 1);
+    t.is(index.find({ name: shape.replace('N', '17').replaceAll('*', 'x') })?.size, 1);
     t.is(comparisons, 1);
   });
 }

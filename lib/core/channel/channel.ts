@@ -38,6 +38,8 @@ export class Channel {
   readonly name: string;
   readonly slot: ParentSlot;
   readonly limits: HistoryLimits;
+  /** Only `SelectionIndex` (../patterns/selection.ts) reads and sets it. */
+  unmatchedAt = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #entries = NO_ENTRIES;
   #start = 0;

@@ -280,7 +280,7 @@ export class Delivery {
     if (this.#outgoing.length === 0) return;
     const entries = this.#outgoing;
     this.#outgoing = NO_ENTRIES;
-    this.#ports.deliver(this.#outgoingChannel!.name, entries, now);
+    this.#ports.deliver(this.#outgoingChannel!, entries, now);
   }
 
   // answers

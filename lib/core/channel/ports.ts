@@ -41,7 +41,7 @@ export interface ChannelsPorts {
   /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */
-  deliver(channel: string, entries: readonly Entry[], now: number): void;
+  deliver(channel: Channel, entries: readonly Entry[], now: number): void;
   /** Readers of the channel must get this gap notice before any later message. */
   gapFound(channel: string, gap: Gap, now: number): void;
   /** Readers of the channel move to this position without a message, because they skip an entry. */

@@ -43,21 +43,26 @@ interface TrieNode<T> {
   search: number;
 }
 
+/** A channel that can remember a search in vain, which makes its further messages cheaper. */
+export interface SearchedChannel {
+  readonly name: string;
+  /** How many selections had been added to the index at that search. Only the index sets it. */
+  unmatchedAt?: number;
+}
+
 const STAR = '*'.charCodeAt(0);
-const UNMATCHED_MAX = 10_000;
 
 const newNode = <T>(): TrieNode<T> => ({ children: new Map(), star: undefined, values: new Set(), search: 0 });
 
 /** A trie over the patterns and names of selections, so that a message costs the same however many of them it does not match. */
 export class SelectionIndex<T extends { readonly selection: Selection }> {
   readonly #root = newNode<T>();
-  /** Channels that were searched in vain since the last `add`. */
-  readonly #unmatched = new Set<string>();
+  #added = 0;
   #search = 0;
   #found: Set<T> | null = null;
 
   add(value: T): void {
-    this.#unmatched.clear();
+    this.#added++;
     for (const name of value.selection.choice.names) {
       let node = this.#root;
       for (let i = 0; i < name.length; i++) {
@@ -75,14 +80,13 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
   }
 
   /** The values whose selection includes the channel; null if there are none, as for most channels. */
-  find(channel: string): Set<T> | null {
-    if (this.#unmatched.has(channel)) return null;
-    if (this.#unmatched.size >= UNMATCHED_MAX) this.#unmatched.clear();
+  find(channel: SearchedChannel): Set<T> | null {
+    if (channel.unmatchedAt === this.#added) return null;
     this.#search++;
-    this.#follow(this.#root, channel, 0);
+    this.#follow(this.#root, channel.name, 0);
     const found = this.#found;
     this.#found = null;
-    if (found === null) this.#unmatched.add(channel);
+    if (found === null) channel.unmatchedAt = this.#added;
     return found;
   }
 

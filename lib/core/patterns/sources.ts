@@ -16,7 +16,7 @@ import { RANKS } from './items.js';
 import { LateEntries } from './late-entries.js';
 import type { PatternNotes } from './notes.js';
 import type { PatternRequests, RequestParts } from './requests.js';
-import { Selection, SelectionIndex } from './selection.js';
+import { type SearchedChannel, Selection, SelectionIndex } from './selection.js';
 import { PatternSource } from './source.js';
 
 /** A stream that is not pulled for this long is dropped. Readers cause a pull more often, even if they only wait. */
@@ -70,19 +70,19 @@ export class PatternSources {
   // what the channels report
 
   isRead(channel: string): boolean {
-    return this.#streams.size > 0 && this.#index.find(channel) !== null;
+    return this.#streams.size > 0 && this.#index.find({ name: channel }) !== null;
   }
 
-  onEntries(channel: string, entries: readonly Entry[]): void {
+  onEntries(channel: SearchedChannel, entries: readonly Entry[]): void {
     const streams = this.#streams.size === 0 ? null : this.#index.find(channel);
     if (streams === null) return;
     const { store } = this.#parts.channels;
-    const slot = this.#parts.placement.slotOf(channel);
+    const slot = this.#parts.placement.slotOf(channel.name);
     for (const entry of entries) {
       const isStored = entry.kind !== 'ephemeral';
       const stamp = isStored ? stampOf(entry) : store.closed.take(stampOf(entry));
       const isLate = stamp <= store.closed.of(slot) && !store.log(slot, entry.logId)?.isOwn;
-      const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel, entry);
+      const item = entryItem(stamp, isStored ? slot : slot + RANKS.notStored, channel.name, entry);
       for (const stream of streams) stream.source.add(item, isLate);
     }
     this.#wake(streams);
@@ -91,7 +91,7 @@ export class PatternSources {
   /** `address`: of an entry whose stamp this node has closed; undefined if such entries were removed before they came here. */
   onLate(channel: Channel, address: number | undefined): void {
     this.#late.add(channel, address, this.#parts.slices.now);
-    this.#wake(this.#index.find(channel.name) ?? []);
+    this.#wake(this.#index.find(channel) ?? []);
   }
 
   #wake(streams: Iterable<Stream>): void {

@@ -264,7 +264,7 @@ export class PublishRouter {
     const isDeliveredHere = toNode === null ? this.#parts.channels.owns(slot) : toNode === this.#parts.self;
     if (isDeliveredHere) {
       const message = withTime(entry, Math.floor(this.#parts.clock.at(now)));
-      if (toNode === null) this.#parts.patterns.sources.onEntries(entry.channel, [message]);
+      if (toNode === null) this.#parts.patterns.sources.onEntries({ name: entry.channel }, [message]);
       return this.#parts.feeds.onEphemeral(message, toNode !== null);
     }
     const to = toNode ?? this.#parts.placement.ownerOf(slot);
