@@ -218,7 +218,11 @@ export class EntryReader implements EntryBytes {
 
   /** The tagged fields; null if there are none. Tags of later releases are skipped. */
   get tagged(): TaggedFields | null {
-    if (!this.hasTags) return null;
+    return this.hasTags ? this.#readTagged() : null;
+  }
+
+  /** A method of its own, because V8 allocates the scope of its closure at each call. */
+  #readTagged(): TaggedFields {
     const buffer = this.#buffer;
     const fields: Record<string, unknown> = {};
     for (let at = this.#kindAt + 1; at < this.dataAt; at += 2 + buffer[at + 1]!) {

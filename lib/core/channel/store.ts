@@ -338,7 +338,7 @@ export class ChannelStore {
     // a channel that exceeds its limit only until the end of this turn is not worth an index of ids
     if (channel.ids !== null || channel.hasEdits || !this.isOverLimit(channel)) this.entries.indexIds(channel, address);
     // a republished value keeps its older `valueStamp`, so a deletion that retention has removed may still cover it
-    if (entry.isDeletion || channel.hasDeletions || entry.valueStamp < stamp)
+    if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
       this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
   }
