@@ -73,7 +73,9 @@ class ItemsReader extends ByteReader {
     const items: PatternItem[] = [];
     let [copy, copiedFrom] = [NO_ENTRY.buffer, 0];
     while (!this.atEnd) {
-      const [stamp, rank, reason] = [this.uint(), this.uint(), this.uint()];
+      const stamp = this.uint();
+      const rank = this.uint();
+      const reason = this.uint();
       if (reason === 0) {
         const entry = { buffer: this.buffer, start: this.skip(0) };
         const end = this.skip(lengthOf(entry)) + lengthOf(entry);

@@ -55,7 +55,7 @@ export class Groups {
       const text = `the group ${group} reads other channels (${reads}); delete it first`;
       return requests.refuse(from, req, new HalodError('exists', text));
     }
-    const ledger = { upTo: after, open: [], leases: [], setAside: 0 };
+    const ledger = { upTo: after, open: '', leases: [], setAside: 0 };
     const settings = { choice, leaseMs: leaseMs || (existing?.settings.leaseMs ?? USUAL_LEASE_MS) };
     // equal settings are written again too, because the first write may not be committed yet
     storage.write({ ...(existing === null && { ledger }), settings }, (result) => {

@@ -7,6 +7,7 @@ import { LIMITS } from '../../wire/limits.js';
 import { compareItems, gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, type PatternPlace, placeAfter } from '../../wire/pattern-position.js';
 import { bytesOfItem, fieldsOf, slotOfPlace } from '../patterns/items.js';
+import { RecordsWriter, readRecords } from './open-records.js';
 
 /** Messages are handed out from among this many of the oldest, so that the saved ledger fits into one entry. */
 export const REACH = 4_000;
@@ -42,8 +43,8 @@ interface WorkerLease {
 export interface SavedLedger {
   /** All up to this place is acknowledged, except `open`. */
   readonly upTo: PatternPlace;
-  /** Four numbers for each open message: its stamp minus that of the one before, its rank, its tries, and its lease's index + 1. */
-  readonly open: readonly number[];
+  /** See open-records.ts. */
+  readonly open: string;
   readonly leases: readonly (readonly [receipt: string, until: number])[];
   readonly setAside: number;
 }
@@ -51,6 +52,7 @@ export interface SavedLedger {
 type OpenRecord = PatternPlace & Pick<Task, 'tries' | 'lease'>;
 
 const UNTRIED = { tries: 0, lease: null } as const;
+const recordsWriter = new RecordsWriter(1_024);
 
 export class GroupLedger {
   /** In the order of their places. */
@@ -71,10 +73,7 @@ export class GroupLedger {
     this.#setAside = setAside;
     for (const [receipt, until] of leases) this.#leases.set(receipt, { receipt, until, tasks: [] });
     const byIndex = [null, ...this.#leases.values()];
-    for (let i = 0, stamp = 0; i < open.length; i += 4) {
-      stamp += open[i]!;
-      this.#toFind.push({ stamp, rank: open[i + 1]!, tries: open[i + 2]!, lease: byIndex[open[i + 3]!] ?? null });
-    }
+    for (const record of readRecords(open)) this.#toFind.push({ ...record, lease: byIndex[record.lease] ?? null });
     const [first] = this.#toFind;
     // no stream has this name, so the history is read anew, with the gaps that the last owner may still have had to get
     this.#readUpTo = { ...(first === undefined ? upTo : placeAfter(first.stamp - 1)), via: 'saved' };
@@ -111,12 +110,9 @@ export class GroupLedger {
   toSaved(): SavedLedger {
     const leases = [...this.#leases.values()];
     const indexes = new Map(leases.map((lease, i) => [lease, i + 1]));
-    const open: number[] = [];
-    let stamp = 0;
-    for (const { item, tries, lease } of this.#handedOut()) {
-      open.push(item.stamp - stamp, item.rank, tries, lease === null ? 0 : indexes.get(lease)!);
-      stamp = item.stamp;
-    }
+    for (const { item, tries, lease } of this.#handedOut())
+      recordsWriter.add(item, tries, lease === null ? 0 : indexes.get(lease)!);
+    const open = recordsWriter.take();
     const upTo = { stamp: this.#upTo.stamp, rank: this.#upTo.rank };
     return { upTo, open, leases: leases.map(({ receipt, until }) => [receipt, until]), setAside: this.#setAside };
   }
@@ -247,7 +243,8 @@ export class GroupLedger {
     const [isDone, hasFailed] = [done && new Set(done), new Set(failed)];
     const stopped = new Set<Task[]>();
     const finished: Task[] = [];
-    for (const [i, task] of lease.tasks.entries()) {
+    for (let i = 0; i < lease.tasks.length; i++) {
+      const task = lease.tasks[i]!;
       task.lease = null;
       if (hasFailed.has(i)) task.dueAt = time + BACKOFF_MS * 2 ** task.tries++;
       if (hasFailed.has(i) || isDone?.has(i) === false) stopped.add(task.queue);

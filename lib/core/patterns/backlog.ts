@@ -79,10 +79,7 @@ export class PatternBacklog {
       const index = this.#queue.pop();
       if (this.#nextStamp(index) === queuedAt) {
         upTo = queuedAt;
-        for (const item of this.#take(index, queuedAt)) {
-          items.push(item);
-          bytes += bytesOfItem(item);
-        }
+        bytes += this.#take(index, queuedAt, items);
       }
       this.#enqueue(index);
       if (steps % STEPS_AT_ONCE.items === 0) yield STEPS_AT_ONCE.items * COST.item;
@@ -114,21 +111,25 @@ export class PatternBacklog {
     return address === undefined ? Number.POSITIVE_INFINITY : this.#store.entries.stampOf(address);
   }
 
-  /** Call it right after `#nextStamp` has returned this stamp. */
-  #take(index: number, stamp: number): PatternItem[] {
+  /** Adds the channel's items with this stamp, and returns their bytes. Call it right after `#nextStamp` has returned the stamp. */
+  #take(index: number, stamp: number, items: PatternItem[]): number {
     const cursor = this.#cursors[index]!;
     const { channel, readUpTo } = cursor;
     const rank = channel.slot.number;
     cursor.readUpTo = stamp;
-    if (channel.removedStamp > readUpTo)
-      return [gapItem(stamp, rank + RANKS.notStored, channel.name, channel.removalReason)];
+    if (channel.removedStamp > readUpTo) {
+      items.push(gapItem(stamp, rank + RANKS.notStored, channel.name, channel.removalReason));
+      return bytesOfItem(items.at(-1)!);
+    }
     const store = this.#store;
-    const items: PatternItem[] = [];
+    let bytes = 0;
     while (this.#stampAt(channel, cursor.index) === stamp) {
       const address = channel.at(cursor.index++)!;
       const item = store.entries.at(address).isDuplicate ? null : storedItem(store, channel, address, { stamp, rank });
-      if (item !== null) items.push(item);
+      if (item === null) continue;
+      items.push(item);
+      bytes += bytesOfItem(item);
     }
-    return items;
+    return bytes;
   }
 }

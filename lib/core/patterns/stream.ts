@@ -165,20 +165,20 @@ export class PatternStream {
   }
 
   #merge(window: ItemWindow, upTo: number): void {
-    const isNext = (stamp: number): boolean => stamp > window.upTo && stamp <= upTo;
-    // unlike `flatMap`, `concat` copies whole arrays at once
-    const items = ([] as PatternItem[]).concat(
-      ...this.#progress.map(({ pending }) => pending.filter(({ stamp }) => isNext(stamp))),
-    );
-    for (const owner of this.#progress) owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
+    const after = window.upTo;
+    const items: PatternItem[] = [];
+    for (const owner of this.#progress) {
+      for (const item of owner.pending) if (item.stamp > after && item.stamp <= upTo) items.push(item);
+      owner.pending = owner.pending.filter(({ stamp }) => stamp > upTo);
+    }
     const stamp = this.#missedUpTo;
-    if (isNext(stamp)) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
+    if (stamp > after && stamp <= upTo) items.push(gapItem(stamp, RANKS.ofAll, '', 'unknown'));
     items.sort(compareItems);
     // several nodes may report the same gap, or the same retry of a late entry
     const isRepeat = (item: PatternItem, i: number): boolean =>
       i > 0 && compareItems(item, items[i - 1]!) === 0 && entryOf(item)?.id === entryOf(items[i - 1]!)?.id;
     const isGhost = (item: PatternItem): boolean => this.#ghosts.size > 0 && this.#ghosts.has(formatPlace(item));
     const merged = items.filter((item, i) => !isRepeat(item, i) && !isGhost(item));
-    window.append(this.#gapsUpTo < window.upTo ? merged : merged.map((item) => this.positionAt(item)), upTo);
+    window.append(this.#gapsUpTo < after ? merged : merged.map((item) => this.positionAt(item)), upTo);
   }
 }

@@ -22,7 +22,8 @@ class BatchWriter extends ByteWriter {
   write(entries: readonly EntryBytes[], others: object): Uint8Array {
     this.clear();
     this.#utf8('{"messages":[');
-    for (const [i, { buffer, start }] of entries.entries()) {
+    for (let i = 0; i < entries.length; i++) {
+      const { buffer, start } = entries[i]!;
       const entry = this.#entry.read(buffer, start);
       this.reserve(entry.length + EXTRA_BYTES);
       if (i > 0) this.#ascii(',');

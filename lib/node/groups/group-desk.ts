@@ -56,11 +56,10 @@ export class GroupDesk {
       this.#waiting.delete(withdraw);
       signal.removeEventListener('abort', withdraw);
     });
-    const messages: PatternItem[] = [];
-    const gaps: GroupGap[] = [];
-    for (const item of batch.items)
-      if (item.gap === undefined) messages.push(item);
-      else gaps.push({ channel: item.channel || null, reason: item.gap });
+    const messages = batch.items.filter(({ gap }) => gap === undefined);
+    const gaps = batch.items
+      .filter(({ gap }) => gap !== undefined)
+      .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
     return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
   }
 

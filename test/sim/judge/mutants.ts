@@ -110,7 +110,7 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
   },
   {
     name: 'a new owner of a group forgets its leases',
-    edit: { file: 'core/groups/ledger', find: 'byIndex[open[i + 3]] ?? null', replace: 'null' },
+    edit: { file: 'core/groups/ledger', find: 'byIndex[record.lease] ?? null', replace: 'null' },
     seeds: [45],
   },
   {
