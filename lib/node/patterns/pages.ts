@@ -1,18 +1,15 @@
 /** Reads a page of a pattern, or of its state, for a client or the app, and leaves out what the reader may not see. */
 import type { ClientAccess } from '../../core/access/revocations.js';
-import { bytesOfItem, entryOf } from '../../core/patterns/items.js';
 import type { PatternStatePage } from '../../core/patterns/questions.js';
 import type { PatternPage } from '../../core/patterns/reads.js';
-import type { PatternGap } from '../../wire/client.js';
 import { HistoryMessage } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { PatternItem } from '../../wire/pattern-items.js';
 import { checkPattern, type PageAnswer } from '../../wire/pattern-pages.js';
-import { formatPlace } from '../../wire/pattern-position.js';
 import { query } from '../core-queries.js';
 import type { NodeContext } from '../node-context.js';
 import { allowedOf } from './access.js';
+import { contentOf } from './page-content.js';
 
 const STATE = /^state(?:$|-)/;
 /** A cursor of the core may end with the channel at which the next page begins. */
@@ -39,11 +36,6 @@ export interface ReadPage extends PageAnswer {
   readonly messages: readonly HistoryMessage[];
 }
 
-/** Only the latest pages are cached, because the messages of whole windows would slow the garbage collector down. */
-const SHARED_BYTES_MAX = 2 * 1024 * 1024;
-/** Readers that get an item at about the same time share its message, and so its JSON. */
-let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
-
 /** `after` may also be `state`, or the position of a page of the state. @throws HalodError */
 export function readPageOrState(
   reading: PatternReading,
@@ -66,30 +58,14 @@ export async function readPage(
   await allowedOf(client, match, [], context);
   const from = after === 'now' && waitMs > 0 ? (await readItems(reading, after, 0, 1)).position : after;
   const { items, position } = await readItems(reading, from, waitMs, Math.min(limit, LIMITS.patternPageMax));
-  const channels = items.map(({ channel }) => channel).filter((channel) => channel !== '');
-  const allowed = await allowedOf(client, match, channels, context);
-  if (shared.bytes > SHARED_BYTES_MAX) shared = { messages: new Map(), bytes: 0 };
-  const shown: HistoryMessage[] = [];
-  const gaps: PatternGap[] = [];
-  for (const item of items) {
-    const { channel, gap } = item;
-    if (channel !== '' && !allowed.has(channel)) continue;
-    if (gap !== undefined) gaps.push({ channel, reason: gap, position: formatPlace(item) });
-    else shown.push(messageOf(item));
-  }
-  context.stats.deliveries += shown.length;
+  const all = contentOf(items);
+  const allowed = await allowedOf(client, match, all.channels, context);
+  const isAllowed = ({ channel }: { readonly channel: string }): boolean => channel === '' || allowed.has(channel);
+  const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
+  const gaps = all.gaps.filter(isAllowed);
+  context.stats.deliveries += messages.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
-  return { messages: shown, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
-}
-
-function messageOf(item: PatternItem): HistoryMessage {
-  let message = shared.messages.get(item);
-  if (message === undefined) {
-    message = new HistoryMessage(entryOf(item)!, formatPlace(item));
-    shared.messages.set(item, message);
-    shared.bytes += bytesOfItem(item);
-  }
-  return message;
+  return { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
 }
 
 function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {

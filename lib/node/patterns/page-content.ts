@@ -1,0 +1,43 @@
+/** Turns the items of a page into messages and gaps. Readers that get them at about the same time share these, and so their JSON. */
+import { bytesOfItem, entryOf } from '../../core/patterns/items.js';
+import type { PatternGap } from '../../wire/client.js';
+import { HistoryMessage } from '../../wire/codec-client.js';
+import type { PatternItem } from '../../wire/pattern-items.js';
+import { formatPlace } from '../../wire/pattern-position.js';
+
+interface PageContent {
+  readonly items: readonly PatternItem[];
+  readonly channels: ReadonlySet<string>;
+  readonly messages: readonly HistoryMessage[];
+  readonly gaps: readonly PatternGap[];
+}
+
+/** Only the latest messages are cached, because those of whole windows would slow the garbage collector down. */
+const SHARED_BYTES_MAX = 2 * 1024 * 1024;
+let shared = { messages: new Map<PatternItem, HistoryMessage>(), bytes: 0 };
+/** Readers that keep up are at the same position, and are answered in turn. */
+let last: PageContent | undefined;
+
+export function contentOf(items: readonly PatternItem[]): PageContent {
+  if (last?.items.length === items.length && last.items.every((item, i) => item === items[i])) return last;
+  if (shared.bytes > SHARED_BYTES_MAX) shared = { messages: new Map(), bytes: 0 };
+  const content = { items, channels: new Set<string>(), messages: [] as HistoryMessage[], gaps: [] as PatternGap[] };
+  for (const item of items) {
+    const { channel, gap } = item;
+    if (channel !== '') content.channels.add(channel);
+    if (gap === undefined) content.messages.push(messageOf(item));
+    else content.gaps.push({ channel, reason: gap, position: formatPlace(item) });
+  }
+  last = content;
+  return content;
+}
+
+function messageOf(item: PatternItem): HistoryMessage {
+  let message = shared.messages.get(item);
+  if (message === undefined) {
+    message = new HistoryMessage(entryOf(item)!, formatPlace(item));
+    shared.messages.set(item, message);
+    shared.bytes += bytesOfItem(item);
+  }
+  return message;
+}
