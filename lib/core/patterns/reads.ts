@@ -23,8 +23,11 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/** A round costs a frame to and from every node. So a stream with this many readers makes one in this time, after a burst. */
-const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
+/**
+ * A round costs a frame to and from every node, and a page for each reader. So once a stream has had this many readers, its rounds
+ * are `msPerReader` apart, within the limits. They may be ahead of that pace by `burstMs`.
+ */
+const ROUNDS = { readers: 4, msPerReader: 1.5, msMin: RETRY_MS, msMax: 3 * RETRY_MS, burstMs: 100 } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
@@ -292,8 +295,9 @@ export class PatternReads {
   #mustRest(served: Served): boolean {
     const { now } = this.#parts.slices;
     if (served.pacedUntil === null) return false;
-    if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
-      served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
+    if (served.pacedUntil < now + ROUNDS.burstMs) {
+      const apartMs = Math.min(ROUNDS.msMax, Math.max(ROUNDS.msMin, ROUNDS.msPerReader * served.reads.size));
+      served.pacedUntil = Math.max(served.pacedUntil, now) + apartMs;
       return false;
     }
     if (!served.isResting)
