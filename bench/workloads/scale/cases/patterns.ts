@@ -21,8 +21,9 @@ class CountingReader {
   count = 0;
   retries = 0;
   readonly #socket: WebSocket;
-  /** By `ref`. */
-  readonly #patterns: { readonly match: string; pagesLeft: number; askedAt?: number; after?: string }[] = [];
+  #pagesLeft = 0;
+  #askedAt = Number.NEGATIVE_INFINITY;
+  #after = '';
 
   private constructor(url: string) {
     this.#socket = new WebSocket(`${url.replace('http', 'ws')}/v1/ws?relay=1`);
@@ -41,15 +42,16 @@ class CountingReader {
   }
 
   get isDone(): boolean {
-    return this.#patterns.every(({ pagesLeft }) => pagesLeft === 0);
+    return this.#pagesLeft === 0;
   }
 
   subscribe(channel: string): void {
     this.#socket.send(JSON.stringify({ type: 'subscribe', channel }));
   }
 
-  read(match: string, after: string, pages = Number.POSITIVE_INFINITY): void {
-    this.#ask(this.#patterns.push({ match, pagesLeft: pages }) - 1, after);
+  read(after: string, pages = Number.POSITIVE_INFINITY): void {
+    this.#pagesLeft = pages;
+    this.#ask(after);
   }
 
   close(): void {
@@ -57,27 +59,26 @@ class CountingReader {
   }
 
   /** At the pace of halod's client. */
-  #ask(ref: number, after: string): void {
-    const pattern = this.#patterns[ref]!;
-    const earlyMs = (pattern.askedAt ?? -PATTERN_PACE_MS) + PATTERN_PACE_MS - performance.now();
-    if (earlyMs > 0) return void setTimeout(() => this.#ask(ref, after), earlyMs);
-    Object.assign(pattern, { askedAt: performance.now(), after });
-    this.#socket.send(JSON.stringify({ type: 'history', ref, match: pattern.match, after, wait: 4 }));
+  #ask(after: string): void {
+    const earlyMs = this.#askedAt + PATTERN_PACE_MS - performance.now();
+    if (earlyMs > 0) return void setTimeout(() => this.#ask(after), earlyMs);
+    this.#askedAt = performance.now();
+    this.#after = after;
+    this.#socket.send(JSON.stringify({ type: 'history', ref: 0, match: MATCH, after, wait: 4 }));
   }
 
   #onError({ ref, error }: ServerMessageOf<'error'>): void {
     if (ref === undefined || !error.retry) throw new Error(error.message);
     this.retries++;
-    this.#ask(ref, this.#patterns[ref]!.after!);
+    this.#ask(this.#after);
   }
 
   #onFrame(frame: Buffer): void {
     for (let at = frame.indexOf('"time":'); at >= 0; at = frame.indexOf('"time":', at + 1)) this.count++;
     const head = frame.toString('latin1', 0, 200);
     if (head.startsWith('{"type":"error"')) return this.#onError(JSON.parse(String(frame)));
-    const ref = Number(/^\{"type":"history","ref":(\d+)/.exec(head)?.[1] ?? -1);
-    if (ref < 0 || --this.#patterns[ref]!.pagesLeft === 0) return;
-    this.#ask(ref, /"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
+    if (!head.startsWith('{"type":"history"') || --this.#pagesLeft === 0) return;
+    this.#ask(/"position":"([^"]+)"/.exec(frame.toString('latin1', frame.lastIndexOf('"position":')))![1]!);
   }
 }
 
@@ -117,7 +118,7 @@ export const patternDeliveries: ScaleCase = {
     };
     const plain = await measure((reader) => reader.subscribe('job:1'));
     const after = await positionNow(bed);
-    const measurement = await measure((reader) => reader.read(MATCH, after));
+    const measurement = await measure((reader) => reader.read(after));
     const value = measurement.microsPerUnit / plain.microsPerUnit;
     return { ...measurement, figures: [{ name: 'cost ÷ that of a plain delivery', value, unit: '×', goalMax: 1.5 }] };
   },
@@ -135,14 +136,14 @@ export const resumedPattern: ScaleCase = {
     await publishAll(bed, size, (i) => ({ channel: `job:${i}`, data: SHORT_TEXT }));
     const [single, ...many] = await CountingReader.open(bed, 1 + TOGETHER.readers);
     const alone = await bed.measure(async () => {
-      single!.read(MATCH, after);
+      single!.read(after);
       await until('the reader has all messages', DEADLINE_MS, () => single!.count === size);
       return size;
     });
     single!.close();
     // only the first pages, because all of them would be 20 GB
     const together = await bed.measure(async () => {
-      for (const reader of many) reader.read(MATCH, after, TOGETHER.pages);
+      for (const reader of many) reader.read(after, TOGETHER.pages);
       await until('all readers have their pages', DEADLINE_MS, () => many.every(({ isDone }) => isDone));
       return size;
     });
