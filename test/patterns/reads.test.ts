@@ -221,6 +221,28 @@ for (const { count, apartMs, waitMsMax } of [
   });
 }
 
+test('a crowd of readers does not slow down one that is many pages behind', (t) => {
+  const cluster = new PatternCluster(3);
+  const { core } = cluster.live[0]!;
+  const { position } = cluster.read('order:*', 'now');
+  const follow = (after: string, onPage: (page: PatternPage) => void): void => {
+    const query = { choice: matching('order:*'), after, limit: 1_000, waitMs: 0 };
+    const answer: ResultCallback<PatternPage> = (result) => {
+      if (!result.ok) return t.fail(result.error.message);
+      onPage(result.value);
+      follow(result.value.position, onPage);
+    };
+    core.many(({ reads }) => reads.read(query, answer), cluster.now);
+  };
+  for (const _ of numbers(60)) follow(position, () => undefined);
+  for (const i of numbers(10_000)) cluster.publish(cluster.live[1]!, `order:${i % 100}`, i);
+  cluster.run(3_000);
+  let count = 0;
+  follow(position, ({ items }) => (count += items.length));
+  cluster.run(450);
+  t.is(count, 10_000);
+});
+
 test('the rounds of a single reader are not paced', (t) => {
   const cluster = new PatternCluster(3);
   const { position } = cluster.read('order:*', 'now');

@@ -5,6 +5,7 @@
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
 import type { PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, parsePlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice } from '../../wire/patterns.js';
@@ -25,7 +26,7 @@ const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
 /**
  * A round costs a frame to and from every node, and a page for each reader. So once a stream has had this many readers, its rounds
- * are `msPerReader` apart, within the limits. They may be ahead of that pace by `burstMs`.
+ * are `msPerReader` apart for each one that waits, within the limits. They may be ahead of that pace by `burstMs`.
  */
 const ROUNDS = { readers: 4, msPerReader: 1.5, msMin: RETRY_MS, msMax: 3 * RETRY_MS, burstMs: 100 } as const;
 /** A position further in the future than this cannot come from this cluster. */
@@ -296,8 +297,7 @@ export class PatternReads {
     const { now } = this.#parts.slices;
     if (served.pacedUntil === null) return false;
     if (served.pacedUntil < now + ROUNDS.burstMs) {
-      const apartMs = Math.min(ROUNDS.msMax, Math.max(ROUNDS.msMin, ROUNDS.msPerReader * served.reads.size));
-      served.pacedUntil = Math.max(served.pacedUntil, now) + apartMs;
+      served.pacedUntil = Math.max(served.pacedUntil, now) + msBetweenRounds(served);
       return false;
     }
     if (!served.isResting)
@@ -372,6 +372,14 @@ export class PatternReads {
     for (const { parked } of this.#readers.values()) failAll(parked, error);
     for (const { reads } of this.#served.values()) failAll(reads, error);
   }
+}
+
+function msBetweenRounds({ stream: { window }, reads }: Served): number {
+  // a reader gets one page a round, so waiting longer would make one with full pages fall behind
+  const hasFullPage = ({ after }: Read): boolean =>
+    after !== null && window !== null && window.countAfter(after) >= LIMITS.patternPageMax;
+  if ([...reads].some(hasFullPage)) return ROUNDS.msMin;
+  return Math.min(ROUNDS.msMax, Math.max(ROUNDS.msMin, ROUNDS.msPerReader * reads.size));
 }
 
 function failAll(reads: Set<Read>, error: ErrorBody): void {
