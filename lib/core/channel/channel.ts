@@ -39,7 +39,7 @@ export class Channel {
   readonly slot: ParentSlot;
   readonly limits: HistoryLimits;
   /** Only `SelectionIndex` (../patterns/selection.ts) reads and sets it. */
-  unmatchedAt = 0;
+  selectionsChecked = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
   #entries = NO_ENTRIES;
   #start = 0;

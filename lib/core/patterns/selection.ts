@@ -43,11 +43,11 @@ interface TrieNode<T> {
   search: number;
 }
 
-/** A channel that can remember a search in vain, which makes its further messages cheaper. */
+/** A channel can remember that no selection matches it, which makes its further messages cheaper. */
 export interface SearchedChannel {
   readonly name: string;
-  /** How many selections had been added to the index at that search. Only the index sets it. */
-  unmatchedAt?: number;
+  /** The number of selections that had ever been added to the index when none matched. Only the index sets it. */
+  selectionsChecked?: number;
 }
 
 const STAR = '*'.charCodeAt(0);
@@ -81,12 +81,12 @@ export class SelectionIndex<T extends { readonly selection: Selection }> {
 
   /** The values whose selection includes the channel; null if there are none, as for most channels. */
   find(channel: SearchedChannel): Set<T> | null {
-    if (channel.unmatchedAt === this.#added) return null;
+    if (channel.selectionsChecked === this.#added) return null;
     this.#search++;
     this.#follow(this.#root, channel.name, 0);
     const found = this.#found;
     this.#found = null;
-    if (found === null) channel.unmatchedAt = this.#added;
+    if (found === null) channel.selectionsChecked = this.#added;
     return found;
   }
 
