@@ -1,6 +1,9 @@
 /** A write that the gate holds back through a stall is not taken for new, and none is tried again for a caller that has gone. */
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { request } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { WebSocket } from 'ws';
@@ -76,11 +79,23 @@ test('commands that wait with the first frame for its token are dropped', async 
   t.deepEqual(await stored(), []);
 });
 
-test('a kick is refused right after a stall', async (t) => {
-  const { node } = await start(t, () => ({}));
-  node.core.channels.lease.isStale = () => true;
-  await t.throwsAsync(node.kick('ann', 'room'), { code: 'unavailable' });
-});
+for (const hasDisk of [false, true]) {
+  test(`revocations are refused right after a stall, by a node ${hasDisk ? 'with' : 'without'} a disk`, async (t) => {
+    const data = mkdtempSync(join(tmpdir(), 'halod-'));
+    t.teardown(() => rmSync(data, { recursive: true }));
+    const { node } = await start(t, () => (hasDisk ? { data } : {}));
+    node.core.channels.lease.isStale = () => true;
+    // AVA forgives a rejection that is handled later, but it would end a real process
+    const onUnhandled = (): void => t.fail('a rejection was not handled in time');
+    process.on('unhandledRejection', onUnhandled);
+    t.teardown(() => void process.off('unhandledRejection', onUnhandled));
+    const refusal = { code: 'unavailable' };
+    await t.throwsAsync(node.kick('ann', 'room'), refusal);
+    await t.throwsAsync(node.disconnect('ann'), refusal);
+    await t.throwsAsync(node.refresh('ann'), refusal);
+    await t.throwsAsync(node.revoke({ user: 'ann' }), refusal);
+  });
+}
 
 test('a deletion is retried only while its caller waits', async (t) => {
   const node = await createNode({ port: 0 });

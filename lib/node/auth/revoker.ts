@@ -119,7 +119,10 @@ export class Revoker {
 
   async #revoke(request: RevocationRequest): Promise<RevocationResult> {
     const { core, now, requestFlush } = this.#ports;
-    const result = new Promise<RevocationResult>((resolve) => core().revoke(request, resolve, now()));
+    let answer!: (result: RevocationResult) => void;
+    const result = new Promise<RevocationResult>((resolve) => (answer = resolve));
+    // outside the promise, because a rejection that nothing awaits during the write would end the process
+    core().revoke(request, answer, now());
     requestFlush();
     await this.#file?.save();
     return result;
