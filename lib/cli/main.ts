@@ -210,7 +210,7 @@ withCommonOptions(program.command('disconnect'))
   .action(lazy('runDisconnect', () => import('./revoke.js')));
 
 withCommonOptions(program.command('kick'))
-  .description("end a user's access to a channel: tokens issued until now no longer allow it")
+  .description("end a user's access to a channel, until a later token or your app allows it again")
   .argument('<USER>', 'the user')
   .argument('<CHANNEL>', 'the channel')
   .option('--for <TIME>', 'ban the user for this long, even with a newer token; 0 lifts an earlier ban')

@@ -79,7 +79,8 @@ function bindActions(user: string): void {
   };
   bindAction(
     'kick',
-    (channel) => `Kick ${name} from ${JSON.stringify(channel)}? Tokens issued until now will no longer allow it.`,
+    (channel) =>
+      `Kick ${name} from ${JSON.stringify(channel)}? It takes a later token, or your app's consent, to come back.`,
     (channel) => revoke('kick', { user, channel }),
   );
   bindAction(

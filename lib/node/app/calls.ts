@@ -297,7 +297,7 @@ export abstract class AppCalls extends EventEmitter<NodeEvents> {
     return this.context.revoker.refresh(user);
   }
 
-  /** Ends a user's access to a channel, on all nodes. Tokens issued before this call no longer allow the channel, unless `authorize` allows it again. */
+  /** Ends a user's access to a channel, on all nodes, until a later token or `authorize` allows it again. */
   async kick(user: string, channel: string, options?: KickOptions): Promise<RevocationResult> {
     await this.#ready;
     return this.context.revoker.kick(user, channel, options);
