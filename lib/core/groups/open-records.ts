@@ -1,6 +1,6 @@
 /**
  * The open messages of a saved ledger, as base64 of these numbers (../../wire/bytes.ts). A busy group stores thousands of them with
- * each batch, and a list in JSON would be twice as long and take several times as long to write.
+ * each batch, and a list for JSON would make a tenth of its owner's garbage.
  *
  *   (stamp minus that of the one before  rank  tries  lease)*
  */
