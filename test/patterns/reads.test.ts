@@ -181,66 +181,39 @@ test('a position of a channel, or one from the future, is refused', (t) => {
     t.throws(() => cluster.read('order:*', position), { code: 'bad-position' }, position);
 });
 
-for (const { count, apartMs, waitMsMax } of [
-  { count: 10, apartMs: 20, waitMsMax: 60 },
-  { count: 50, apartMs: 60, waitMsMax: 110 },
-]) {
-  test(`${count} busy readers of a pattern cause at most one round in ${apartMs} ms, and none waits over ${waitMsMax} ms`, (t) => {
-    const cluster = new PatternCluster(3);
-    const { core } = cluster.live[0]!;
-    const { position } = cluster.read('order:*', 'now');
-    const readers = numbers(count).map(() => ({ after: position, count: 0, isWaiting: false }));
-    const owner = cluster.live[1]!;
-    let rounds = 0;
-    const { closeStamps } = owner.core.channels;
-    owner.core.channels.closeStamps = (...args) => {
-      rounds++;
-      return closeStamps.apply(owner.core.channels, args);
-    };
-    let longestMs = 0;
-    const began = cluster.now;
-    for (const ms of numbers(2_000)) {
-      if (ms % 10 === 0) cluster.publish(owner, `order:${ms}`, ms);
-      for (const reader of readers.filter(({ isWaiting }) => !isWaiting)) {
-        const askedAt = cluster.now;
-        const query = { choice: matching('order:*'), after: reader.after, limit: 1_000, waitMs: 4_000 };
-        const answer: ResultCallback<PatternPage> = (result) => {
-          if (!result.ok) return t.fail(result.error.message);
-          longestMs = Math.max(longestMs, cluster.now - askedAt);
-          reader.count += result.value.items.length;
-          Object.assign(reader, { after: result.value.position, isWaiting: false });
-        };
-        reader.isWaiting = true;
-        core.many(({ reads }) => reads.read(query, answer), cluster.now);
-      }
-      cluster.run(1);
-    }
-    t.true(rounds < (cluster.now - began) / apartMs, `${rounds} rounds in ${cluster.now - began} ms`);
-    t.true(longestMs <= waitMsMax, `${longestMs} ms`);
-    t.true(readers.every(({ count }) => count >= 190));
-  });
-}
-
-test('a crowd of readers does not slow down one that is many pages behind', (t) => {
+test('many readers of a busy pattern share few rounds, and none waits for long', (t) => {
   const cluster = new PatternCluster(3);
   const { core } = cluster.live[0]!;
   const { position } = cluster.read('order:*', 'now');
-  const follow = (after: string, onPage: (page: PatternPage) => void): void => {
-    const query = { choice: matching('order:*'), after, limit: 1_000, waitMs: 0 };
+  const readers = numbers(50).map(() => ({ after: position, count: 0, askedAt: 0, isWaiting: false }));
+  const owner = cluster.live[1]!;
+  let rounds = 0;
+  const { closeStamps } = owner.core.channels;
+  owner.core.channels.closeStamps = (...args) => {
+    rounds++;
+    return closeStamps.apply(owner.core.channels, args);
+  };
+  let longestMs = 0;
+  const began = cluster.now;
+  for (const ms of numbers(2_000)) {
+    if (ms % 10 === 0) cluster.publish(owner, `order:${ms}`, ms);
+    const reader = readers[ms % readers.length]!;
+    const query = { choice: matching('order:*'), after: reader.after, limit: 1_000, waitMs: 4_000 };
     const answer: ResultCallback<PatternPage> = (result) => {
       if (!result.ok) return t.fail(result.error.message);
-      onPage(result.value);
-      follow(result.value.position, onPage);
+      longestMs = Math.max(longestMs, cluster.now - reader.askedAt);
+      reader.count += result.value.items.length;
+      Object.assign(reader, { after: result.value.position, isWaiting: false });
     };
-    core.many(({ reads }) => reads.read(query, answer), cluster.now);
-  };
-  for (const _ of numbers(60)) follow(position, () => undefined);
-  for (const i of numbers(10_000)) cluster.publish(cluster.live[1]!, `order:${i % 100}`, i);
-  cluster.run(3_000);
-  let count = 0;
-  follow(position, ({ items }) => (count += items.length));
-  cluster.run(450);
-  t.is(count, 10_000);
+    if (!reader.isWaiting) {
+      Object.assign(reader, { askedAt: cluster.now, isWaiting: true });
+      core.many(({ reads }) => reads.read(query, answer), cluster.now);
+    }
+    cluster.run(1);
+  }
+  t.true(rounds < (cluster.now - began) / 12, `${rounds} rounds in ${cluster.now - began} ms`);
+  t.true(longestMs <= 50, `${longestMs} ms`);
+  t.true(readers.every(({ count }) => count >= 190));
 });
 
 test('the rounds of a single reader are not paced', (t) => {

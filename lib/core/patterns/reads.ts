@@ -5,7 +5,6 @@
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
-import { LIMITS } from '../../wire/limits.js';
 import type { PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, parsePlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice } from '../../wire/patterns.js';
@@ -24,11 +23,8 @@ const IDLE_MS = { always: 10_000, ifNeeded: 250 } as const;
 /** What the windows keep of items that their fastest reader has: each at most `each`, and all together `all`. */
 const WINDOW_BYTES = { each: 8 * 1024 * 1024, all: 64 * 1024 * 1024 } as const;
 const CHECK_MS = 100;
-/**
- * A round costs a frame to and from every node, and a page for each reader. So once a stream has had this many readers, its rounds
- * are `msPerReader` apart for each one that waits, within the limits. They may be ahead of that pace by `burstMs`.
- */
-const ROUNDS = { readers: 4, msPerReader: 1.5, msMin: RETRY_MS, msMax: 3 * RETRY_MS, burstMs: 100 } as const;
+/** A round costs a frame to and from every node. So a stream with this many readers makes one in this time, after a burst. */
+const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
@@ -296,8 +292,8 @@ export class PatternReads {
   #mustRest(served: Served): boolean {
     const { now } = this.#parts.slices;
     if (served.pacedUntil === null) return false;
-    if (served.pacedUntil < now + ROUNDS.burstMs) {
-      served.pacedUntil = Math.max(served.pacedUntil, now) + msBetweenRounds(served);
+    if (served.pacedUntil < now + ROUNDS.burst * ROUNDS.everyMs) {
+      served.pacedUntil = Math.max(served.pacedUntil, now) + ROUNDS.everyMs;
       return false;
     }
     if (!served.isResting)
@@ -372,14 +368,6 @@ export class PatternReads {
     for (const { parked } of this.#readers.values()) failAll(parked, error);
     for (const { reads } of this.#served.values()) failAll(reads, error);
   }
-}
-
-function msBetweenRounds({ stream: { window }, reads }: Served): number {
-  // a reader gets one page a round, so waiting longer would make one with full pages fall behind
-  const hasFullPage = ({ after }: Read): boolean =>
-    after !== null && window !== null && window.countAfter(after) >= LIMITS.patternPageMax;
-  if ([...reads].some(hasFullPage)) return ROUNDS.msMin;
-  return Math.min(ROUNDS.msMax, Math.max(ROUNDS.msMin, ROUNDS.msPerReader * reads.size));
 }
 
 function failAll(reads: Set<Read>, error: ErrorBody): void {

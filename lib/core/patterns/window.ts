@@ -41,10 +41,6 @@ export class ItemWindow {
     return last !== undefined && comparePlaces(last, place) > 0;
   }
 
-  countAfter(place: PatternPlace): number {
-    return this.#items.end - this.#indexAfter(place);
-  }
-
   /** `items`: all that follow the window up to this stamp, sorted. */
   append(items: readonly PatternItem[], upTo: number): void {
     for (const item of items) {
