@@ -4,15 +4,15 @@ import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'no
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * A small young generation is collected so often that short-lived objects of new connections get promoted. Node 24 lets it grow to
- * twice this size, and then runs one major GC after the other, because it wants that much room in the old generation too.
+ * A minor GC stops the node for about 1 ms per MiB that survives, and in a burst most of the young generation does. Node 24 would
+ * let it grow to 64 MiB. With much less than this, messages in flight get promoted.
  */
-const SEMI_SPACE_MIB = 32;
+const SEMI_SPACE_MIB = 8;
 /**
  * V8 lets the old generation grow by as little as a tenth between major GCs, but begins the next one while there is still room for
  * the young generation. Without this headroom, V8 runs several major GCs per second when a small heap is under load.
  */
-const OLD_GROWTH_MIB = 3 * SEMI_SPACE_MIB;
+const OLD_GROWTH_MIB = 96;
 /** Below the minimum the heap is so large that a tenth is enough. The maximum is V8's own. */
 const GROWTH_PERCENT = { min: 25, max: 300 } as const;
 

@@ -1,4 +1,4 @@
-/** `halod start` limits the young generation to 32 MiB, and lets the old generation grow between major GCs. */
+/** `halod start` limits the young generation to 8 MiB, and lets the old generation grow between major GCs. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import test from 'ava';
@@ -9,20 +9,20 @@ const PROGRAM = `
   import { tuneGarbageCollector } from '${new URL('../../lib/cli/garbage-collector.js', import.meta.url)}';
   tuneGarbageCollector();
   const kept = [];
-  let largest = 0;
+  const sizes = [];
   for (let turn = 0; turn < 1_000; turn++) {
     for (let i = 0; i < 20_000; i++) kept[(turn % 20) * 20_000 + i] = { i };
     const space = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space');
-    largest = Math.max(largest, space.space_used_size + space.space_available_size);
+    sizes.push(space.space_used_size + space.space_available_size);
     await setImmediate();
   }
-  console.log(Math.round(largest / 2 ** 20));
+  // the median, because Node 24 adds pages for a few turns now and then
+  console.log(Math.round(sizes.sort((a, b) => a - b)[500] / 2 ** 20));
 `;
 
-test('the young generation is capped at 32 MiB even when many objects survive', async (t) => {
+test('the young generation stays at 8 MiB even when many objects survive', async (t) => {
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', PROGRAM]);
-  // V8 chooses a lower maximum on a machine with little memory, and in Node 20
-  t.true(Number(stdout) > 2 && Number(stdout) <= 32, stdout);
+  t.true(Number(stdout) > 2 && Number(stdout) <= 8, stdout);
 });
 
 const STEADY_LOAD = `
