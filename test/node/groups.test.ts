@@ -75,6 +75,15 @@ test('indexes refer to the messages, and gaps count as done', async (t) => {
   t.deepEqual(dataOf(await next(node, { wait: 10 })), ['b1']);
 });
 
+test('gaps of groups and patterns are in the metrics', async (t) => {
+  const node = await startWithGap(t);
+  const gaps = async () => /^halod_gaps_total (\d+)/m.exec((await call(node, '/metrics')).body)![1];
+  await next(node);
+  t.is(await gaps(), '1');
+  t.true((await call(node, '/v1/poll?match=order:*&after=start')).body.gap);
+  t.is(await gaps(), '2');
+});
+
 test('a worker that hangs up is given no messages', async (t) => {
   const node = await startNode(t);
   await put(node, { match: 'order:*', lease: 3_600 });

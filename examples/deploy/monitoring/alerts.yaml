@@ -25,7 +25,7 @@ groups:
         expr: "sum(increase(halod_gaps_total[10m])) > 0"
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "halod_gaps_total: Gaps reported to readers, in slots of this node. Investigate when it grows: readers are away for longer than history is kept"}
+        annotations: {summary: "halod_gaps_total: Gaps reported to readers and workers. Investigate when it grows: readers are away, or a group lags, for longer than history is kept"}
       - alert: HalodInternalError
         expr: "increase(halod_internal_errors_total[10m]) > 0"
         for: 0m
@@ -37,7 +37,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; at 1, new keys are refused. Investigate when above 0.75: remove keys, give them a keyAge, or raise --history-memory"}
       - alert: HalodGroupBehind
-        expr: "max by (group) (halod_group_lag) > 10000"
+        expr: "max by (group) (halod_group_lag) > 500"
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "halod_group_lag: Messages of the group that are not acknowledged. Investigate when it stays high: add workers, before the history drops messages that the group has not got"}

@@ -33,7 +33,8 @@ const ALERTS: readonly (readonly [
     'warning',
   ],
   ['HalodKeysNearlyFull', 'halod_keys_memory_ratio', 'halod_keys_memory_ratio > 0.75', '5m', 'warning'],
-  ['HalodGroupBehind', 'halod_group_lag', 'max by (group) (halod_group_lag) > 10000', '10m', 'warning'],
+  // half of what a channel keeps by default, because the lag counts only messages that are still kept
+  ['HalodGroupBehind', 'halod_group_lag', 'max by (group) (halod_group_lag) > 500', '10m', 'warning'],
   [
     'HalodGroupWithoutWorkers',
     'halod_group_leased',

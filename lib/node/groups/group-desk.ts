@@ -10,10 +10,12 @@ import { HalodError } from '../../wire/errors.js';
 import type { ConsumeOptions, GroupBatch, GroupChannels, GroupGap, GroupInfo, WorkHandler } from '../../wire/groups.js';
 import type { PatternItem } from '../../wire/pattern-items.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
+import type { Stats } from '../stats.js';
 import { acknowledgementFrom, nextFrom, receiptOf, settingsFrom } from './fields.js';
 
 interface DeskContext {
   readonly core: Core;
+  readonly stats: Stats;
   now(): number;
   requestFlush(): void;
 }
@@ -60,6 +62,7 @@ export class GroupDesk {
     const gaps = batch.items
       .filter(({ gap }) => gap !== undefined)
       .map(({ channel, gap }): GroupGap => ({ channel: channel || null, reason: gap! }));
+    this.#context().stats.patternGaps += gaps.length;
     return { messages, ...(gaps.length > 0 && { gaps }), receipt: receiptOf(batch), lease: batch.leaseMs / 1_000 };
   }
 

@@ -56,7 +56,7 @@ const FROM_CHANNELS: readonly (readonly [name: string, help: string, from: keyof
   ['halod_publishers', 'Publisher sessions in memory', 'producers'],
   ['halod_committed_total', 'Messages committed in slots of this node', 'committed'],
   ['halod_evicted_total', 'Messages that retention deleted', 'removed'],
-  ['halod_gaps_total', 'Gaps reported to readers, in slots of this node', 'gaps'],
+  ['halod_gaps_total', 'Gaps reported to readers and workers', 'gaps'],
   ['halod_hedges_total', 'How often a slot got one more copy because the others did not confirm in time', 'hedges'],
   ['halod_two_owners_total', 'Batches from another node that believed it owned a slot of this node', 'twoOwners'],
 ];
@@ -174,6 +174,7 @@ export class Metrics {
         counters.get(name)?.inc(channelStats[from]);
         gauges.get(name)?.set(channelStats[from]);
       }
+      counters.get('halod_gaps_total')!.inc(stats.patternGaps);
       diskBytes.set(stats.diskBytes);
       diskSync.set(stats.diskSyncMs / 1_000);
       sockets.set(stats.sockets);

@@ -64,6 +64,7 @@ export async function readPage(
   const messages = allowed.size === all.channels.size ? all.messages : all.messages.filter(isAllowed);
   const gaps = all.gaps.filter(isAllowed);
   context.stats.deliveries += messages.length;
+  context.stats.patternGaps += gaps.length;
   for (const { channel, reason } of gaps) context.userLog.onGap(client.user, channel || match, reason);
   return { messages, position, gap: gaps.length > 0, ...(gaps.length > 0 && { gaps }) };
 }
