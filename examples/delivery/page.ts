@@ -20,6 +20,10 @@ live.on('state', (state) => {
   render();
 });
 client.on('pending', render);
+// nobody knows whether a message arrived that was under way when the network went, but setting a key again does no harm
+client.on('unsent', ({ message: { channel, data, key }, error }) =>
+  error.code === 'unknown' ? client.publish(channel, data, { key }) : alert(`Not sent: ${error.message}`),
+);
 client.on('state', ({ state }) => document.querySelector('output')!.replaceChildren(state));
 
 function element(tag: string, ...children: (Node | string)[]): HTMLElement {

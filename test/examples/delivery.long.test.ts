@@ -37,6 +37,11 @@ test('an order that is delivered offline is billed, although a node is killed me
   await page.getByText('started an empty node').waitFor();
   await customer.getByText('Order Salad').click();
   await dispatcher.getByText('Salad for ann').waitFor();
+  // as if this update had been under way when the network went, long ago
+  await courier.locator('body').evaluate(`{
+    const key = Object.keys(localStorage).find((key) => localStorage[key].includes('"key":"delivered"'));
+    localStorage[key] = JSON.stringify({ ...JSON.parse(localStorage[key]), attempts: 1, since: 1 });
+  }`);
   // this loads the page again
   await courier.getByText('Leave the tunnel').click();
   for (const role of [customer, dispatcher, courier]) {
