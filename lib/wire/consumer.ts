@@ -45,7 +45,7 @@ export class Consumer {
     options: ConsumeOptions,
     open: Set<Consumer>,
   ) {
-    if (typeof handler !== 'function' || typeof reads !== 'object' || reads === null)
+    if (typeof handler !== 'function' || typeof reads !== 'object' || reads === null || Array.isArray(reads))
       throw new HalodError('bad-request', 'call it as consume(name, { match } or { channels }, handler)');
     if (options.limit !== undefined && !(Number.isInteger(options.limit) && options.limit > 0))
       throw new HalodError('bad-request', 'limit must be a whole number above 0');

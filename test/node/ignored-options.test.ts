@@ -36,5 +36,6 @@ test.serial(
       /^the option concurrency is ignored; consume takes .*\n"order:\*" is read as the name of one/,
     );
     t.throws(() => node.consume('work', { match: 'order:*' }, () => {}, { limit: 0 }), { code: 'bad-request' });
+    t.throws(() => node.consume('work', ['order:1'] as never, () => {}), { message: /{ channels }/ });
   },
 );
