@@ -20,7 +20,7 @@ live.on('state', (state) => {
   render();
 });
 client.on('pending', render);
-// nobody knows whether a message arrived that was under way when the network went, but setting a key again does no harm
+// a message in flight when the network dropped may or may not be stored; setting its key again is harmless here
 client.on('unsent', ({ message: { channel, data, key }, error }) =>
   error.code === 'unknown' ? client.publish(channel, data, { key }) : alert(`Not sent: ${error.message}`),
 );

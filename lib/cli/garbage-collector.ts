@@ -4,8 +4,8 @@ import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'no
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * A minor GC stops the node for about 1 ms per MiB that survives, and in a burst most of the young generation does. Node 24 would
- * let it grow to 64 MiB. With much less than this, messages in flight get promoted.
+ * A minor GC pauses the node for about 1 ms per MiB of live objects, and during a burst most young objects are live. So the
+ * young generation is kept well below Node 24's default of 64 MiB, but large enough that messages in flight are not promoted.
  */
 const SEMI_SPACE_MIB = 8;
 /**

@@ -3,7 +3,7 @@ import test from 'ava';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { matching, PatternCluster, shown } from './cluster.js';
 
-// reaching the real limits would take minutes
+// low limits keep the tests quick
 Object.assign(LIMITS, { groupsMax: 2, patternStreamsMax: 3 });
 
 test('one group too many is refused, until another is deleted', (t) => {
