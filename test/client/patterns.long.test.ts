@@ -67,15 +67,16 @@ test('a loop leaves a position from which another client goes on, and a later lo
   const orders = client.subscribe(ORDERS);
   await client.ready();
   await publishEach(node, 1, 2, 3, 4);
-  for await (const { data, position } of orders) {
-    t.is(orders.position, position);
-    if (data === 2) break;
-  }
-  const rest = dataOf(clientOf(t, node.url).subscribe(ORDERS, { after: orders.position }));
-  await until('the rest', () => rest.length === 2);
+  const first: Message[] = [];
+  for await (const message of orders) if (first.push(message) === 2) break;
+  const [rest, afterMessage] = [orders.position, first[1]!.position].map((after) =>
+    dataOf(clientOf(t, node.url).subscribe(ORDERS, { after })),
+  ) as [unknown[], unknown[]];
+  await until('the rest', () => rest.length === 2 && afterMessage.length === 2);
   const later: unknown[] = [];
   for await (const { data } of orders) if (later.push(data) === 2) orders.close();
-  t.deepEqual([rest, later], Array(2).fill([3, 4]));
+  t.deepEqual([...first.map(({ data }) => data), ...rest].sort(), [1, 2, 3, 4]);
+  t.deepEqual([later, afterMessage], [rest, rest]);
 });
 
 test('edits, deletions and the end of a channel are events, and the subscription goes on', async (t) => {

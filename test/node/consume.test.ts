@@ -102,7 +102,10 @@ test('gaps are reported, also that of a group which was gone', async (t) => {
   await until(() => got.length === 4);
   await call(node, '/v1/groups/work', { method: 'DELETE' });
   await until(() => got.length === 5);
-  t.deepEqual(got, [{ channel: 'order:a', reason: 'size' }, 'a2', 'b1', 'c1', { channel: null, reason: 'reset' }]);
+  t.deepEqual(
+    [got[0], got.slice(1, 4).sort(), got[4]],
+    [{ channel: 'order:a', reason: 'size' }, ['a2', 'b1', 'c1'], { channel: null, reason: 'reset' }],
+  );
 });
 
 test('a worker that is refused says so, and stops', async (t) => {

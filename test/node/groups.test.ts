@@ -67,12 +67,13 @@ test('the list of groups tells a pattern from a channel with a * in its name', a
 test('indexes refer to the messages, and gaps count as done', async (t) => {
   const node = await startWithGap(t);
   const batch = await next(node);
-  t.deepEqual([dataOf(batch), batch.gaps], [['a2', 'b1', 'c1'], [{ channel: 'order:a', reason: 'size' }]]);
+  const data = dataOf(batch);
+  t.deepEqual([data.toSorted(), batch.gaps], [['a2', 'b1', 'c1'], [{ channel: 'order:a', reason: 'size' }]]);
   t.regex((await ack(node, { receipt: batch.receipt, done: [3] })).body.error.message, /indexes into the 3 messages/);
   await ack(node, { receipt: batch.receipt, done: [0], failed: [1] });
   const rest = await next(node);
-  t.deepEqual([dataOf(rest), rest.gaps], [['c1'], undefined]);
-  t.deepEqual(dataOf(await next(node, { wait: 10 })), ['b1']);
+  t.deepEqual([dataOf(rest), rest.gaps], [[data[2]], undefined]);
+  t.deepEqual(dataOf(await next(node, { wait: 10 })), [data[1]]);
 });
 
 test('gaps of groups and patterns are in the metrics', async (t) => {

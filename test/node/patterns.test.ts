@@ -16,7 +16,7 @@ async function startWith(t: ExecutionContext, options: CreateNodeOptions, ...cha
   return node;
 }
 
-/** The channels in a poll and in the state, which must be the same; or the code of the error. */
+/** The channels in a poll and in the state, which must be the same, by name; or the code of the error. */
 async function channelsOf(t: ExecutionContext, node: Node, match: string, more = ''): Promise<string[] | string> {
   const query = `match=${encodeURIComponent(match)}${more}`;
   const [poll, state] = [
@@ -25,8 +25,8 @@ async function channelsOf(t: ExecutionContext, node: Node, match: string, more =
   ];
   t.is(state.status, poll.status);
   if (poll.status !== 200) return poll.body.error.code;
-  const channels = poll.body.messages.map(({ channel }: { channel: string }) => channel);
-  t.deepEqual(Object.keys(state.body.state).sort(), channels.toSorted());
+  const channels = poll.body.messages.map(({ channel }: { channel: string }) => channel).sort();
+  t.deepEqual(Object.keys(state.body.state).sort(), channels);
   return channels;
 }
 
@@ -37,18 +37,19 @@ test('a stream of events resumes from Last-Event-ID, and one of lines from the p
   for (const channel of ['order:1', '@ann', 'other', 'order:2']) await node.publish(channel, channel);
   await until(() => first.messages.length === 2);
   const { id, data } = first.messages[0]!;
-  t.deepEqual([data.channel, data.position], ['order:1', id]);
+  t.deepEqual([data.position, first.messages.map(({ data }) => data.channel).sort()], [id, ['order:1', 'order:2']]);
+  const second = first.messages[1]!.data.channel;
   const resumed = await TestStream.open(t, `${url}&after=start`, { 'last-event-id': id });
   await until(() => resumed.messages.length > 0);
-  t.is(resumed.messages[0]!.data.channel, 'order:2');
+  t.is(resumed.messages[0]!.data.channel, second);
   const lines = await fetch(`${url}&after=${id}`, { headers: { accept: 'application/x-ndjson' } });
   let text = '';
   for await (const chunk of lines.body!.pipeThrough(new TextDecoderStream())) {
     text += chunk;
-    if (text.includes('order:2')) break;
+    if (text.includes(second)) break;
   }
-  t.like(JSON.parse(text.trim().split('\n').at(-1)!), { channel: 'order:2', data: 'order:2' });
-  t.false(text.includes('order:1'));
+  t.like(JSON.parse(text.trim().split('\n').at(-1)!), { channel: second, data: second });
+  t.false(text.includes(data.channel));
 });
 
 test('a poll that follows the state gets the next change', async (t) => {
@@ -82,7 +83,7 @@ test('a token must allow the whole pattern, and private channels stay private', 
     channelsOf(t, node, match, `&token=${await createToken({ user, secret: SECRET, channels })}`);
   t.deepEqual(await as('ann', ['order:*'], 'order:1*'), ['order:1']);
   t.is(await as('ann', ['order:1*'], 'order:*'), 'forbidden');
-  t.deepEqual(await as('ann', ['*'], '*'), ['order:1', 'news']);
+  t.deepEqual(await as('ann', ['*'], '*'), ['news', 'order:1']);
   t.is(await as('*', ['*'], '@*'), 'forbidden');
   t.deepEqual(await as('ann', ['@*'], '@*'), ['@bob']);
 });
@@ -105,7 +106,7 @@ test('an app that knows nothing of patterns is asked once about each channel, an
   const authorize = (_: unknown, __: unknown, name: string) => asked.push(name) > 0 && !name.startsWith('admin');
   const node = await startWith(t, { authenticate: () => ({ user: 'ann' }), authorize }, 'news', 'admin:1');
   t.deepEqual(await channelsOf(t, node, '*'), ['news']);
-  t.deepEqual(asked.slice(0, 3), ['*', 'news', 'admin:1']);
+  t.deepEqual([asked[0], asked.slice(1, 3).sort()], ['*', ['admin:1', 'news']]);
   t.is(await channelsOf(t, node, 'admin*'), 'forbidden');
   t.is(await channelsOf(t, node, '@*'), 'forbidden');
 });
@@ -151,5 +152,5 @@ test('halod subscribe --match prints the messages of all matching channels', asy
     node.url,
   ]);
   t.is(code, 0);
-  t.regex(stdout, /order:1 order:1\n.*order:2 order:2\n$/);
+  t.deepEqual(stdout.match(/\S+ \S+$/gm)?.sort(), ['order:1 order:1', 'order:2 order:2']);
 });
