@@ -18,10 +18,10 @@ def handle(message):
     if got[-1] == "b1" and got.count("b1") == 1: raise ValueError("no database")
     if got.count("b1") == 2: stop.set()
 halod.consume("work", handle, match="order:*", stop=stop, on_gap=lambda *gap: say(gap), on_error=lambda e, m: say([str(e), m["data"]]))
-say(sorted(got))
+say(sorted(got[:-1]) + got[-1:])
 say(raised(lambda: halod.consume("work", handle, channels=["other"])).code)`,
   );
-  const said = [['order:a', 'size'], ['no database', 'b1'], ['a2', 'b1', 'b1', 'c1', 'd1'], 'exists'];
+  const said = [['order:a', 'size'], ['no database', 'b1'], ['a2', 'b1', 'c1', 'd1', 'b1'], 'exists'];
   t.deepEqual(await program.ended(), said);
   t.like((await call(node, '/v1/groups/work')).body, { lag: 0 });
 });
