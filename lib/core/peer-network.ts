@@ -33,6 +33,8 @@ export interface NetworkParts extends Pick<Basics, 'ports' | 'core' | 'slices'> 
 export class PeerNetwork {
   readonly #parts: NetworkParts;
   readonly #outboxes = new Map<NodeId, PeerOutbox>();
+  /** The outboxes that have got something since the last flush, so that it need not look at all. */
+  #filled: PeerOutbox[] = [];
   readonly #linked = new Set<NodeId>();
   /** Peers whose link broke, and that have sent nothing since, each with the reason why the last connection ended. */
   readonly #unreachable = new Map<NodeId, LinkDownReason>();
@@ -99,6 +101,8 @@ export class PeerNetwork {
   onLinkDown(peer: NodeId, why: LinkDownReason): void {
     this.#linked.delete(peer);
     this.#heard.delete(peer);
+    // what waits is dropped with the link
+    this.#outboxes.get(peer)?.take();
     this.#outboxes.delete(peer);
     if (this.#urlOf(peer) === undefined) {
       this.#connections.delete(peer);
@@ -228,15 +232,23 @@ export class PeerNetwork {
 
   /** `urgent` leaves out peers for which only answers to publishes wait. */
   flush(what: 'urgent' | 'all'): void {
-    const [viewDigest, iteration] = [this.#parts.membership.digest(), this.#parts.placement.table.iteration];
-    for (const [to, outbox] of this.#outboxes) {
-      if (what === 'urgent' && !outbox.isUrgent) continue;
-      for (const messages of outbox.take()) {
-        // a node that joins or returns may send requests before this one has its record, and then waits for the answers
-        const url = this.#urlOf(to) ?? (this.#linked.has(to) ? '' : undefined);
-        if (url === undefined) this.#outboxes.delete(to);
-        else this.#parts.ports.sendFrame(to, url, encodeFrame(viewDigest, iteration, messages));
-      }
+    if (this.#filled.length === 0) return;
+    const outboxes = this.#filled;
+    this.#filled = [];
+    for (const outbox of outboxes) {
+      if (what === 'all' || outbox.isUrgent) this.#sendFrames(outbox);
+      else this.#filled.push(outbox);
+    }
+  }
+
+  #sendFrames(outbox: PeerOutbox): void {
+    const { membership, placement, ports } = this.#parts;
+    const to = outbox.peer;
+    for (const messages of outbox.take()) {
+      // a node that joins or returns may send requests before this one has its record, and then waits for the answers
+      const url = this.#urlOf(to) ?? (this.#linked.has(to) ? '' : undefined);
+      if (url === undefined) this.#outboxes.delete(to);
+      else ports.sendFrame(to, url, encodeFrame(membership.digest(), placement.table.iteration, messages));
     }
   }
 
@@ -245,8 +257,11 @@ export class PeerNetwork {
     return encodeFrame(this.#parts.membership.digest(), this.#parts.placement.table.iteration, [message]);
   }
 
+  /** The caller must add something to it. */
   #outboxOf(peer: NodeId): PeerOutbox {
-    return this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox()).get(peer)!;
+    const outbox = this.#outboxes.get(peer) ?? this.#outboxes.set(peer, new PeerOutbox(peer)).get(peer)!;
+    if (outbox.isEmpty) this.#filled.push(outbox);
+    return outbox;
   }
 
   /** A peer sends no readers to a node whose load it does not know. */

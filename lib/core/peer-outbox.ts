@@ -3,6 +3,7 @@ import { AnswersWriter } from '../wire/answers.js';
 import type { ByteWriter } from '../wire/bytes.js';
 import type { AppendResult } from '../wire/entry.js';
 import { type Forward, ForwardsWriter } from '../wire/forwards.js';
+import type { NodeId } from '../wire/ids.js';
 import { FRAME_BYTES_TARGET } from '../wire/peer-frame.js';
 import { type EncodedMessage, encodeRouting } from '../wire/routing.js';
 
@@ -11,11 +12,20 @@ const BATCH_BYTES_MAX = 256 * 1024;
 const BATCH_BYTES_INITIAL = 4 * 1024;
 
 export class PeerOutbox {
+  readonly peer: NodeId;
   /** The messages of each frame. A frame is complete once it has `FRAME_BYTES_TARGET`. */
   #frames: EncodedMessage[][] = [];
   #lastFrameBytes = 0;
   #forwards: ForwardsWriter | null = null;
   #answers: AnswersWriter | null = null;
+
+  constructor(peer: NodeId) {
+    this.peer = peer;
+  }
+
+  get isEmpty(): boolean {
+    return !this.isUrgent && (this.#answers?.length ?? 0) === 0;
+  }
 
   /** Answers are not urgent, because no other message depends on them. */
   get isUrgent(): boolean {

@@ -1,11 +1,12 @@
 /** How the messages of one turn for a peer are divided into frames. */
 import test from 'ava';
 import { PeerOutbox } from '../../lib/core/peer-outbox.js';
+import type { NodeId } from '../../lib/wire/ids.js';
 import { encodeFrame, FRAME_BYTES_TARGET } from '../../lib/wire/peer-frame.js';
 import { encodePresence } from '../../lib/wire/presence.js';
 
 test('large messages of any kind go into several frames, in order, and small ones into one', (t) => {
-  const outbox = new PeerOutbox();
+  const outbox = new PeerOutbox('peer' as NodeId);
   const users = [{ user: 'ann', info: `"${'x'.repeat(4_000)}"`, state: '', stateAt: 0 }];
   const reports = Array.from({ length: 1_000 }, (_, version) =>
     encodePresence({ type: 'readers', channel: 'room', version, users, anonymous: 0 }),

@@ -332,7 +332,7 @@ export class Channels {
 
   needsFlush(now: number): boolean {
     if (this.#failure !== null || this.#takeover.hasWork) return true;
-    return this.#delivery.hasWork || this.#sender.hasWork(now) || (this.#journal?.hasWork ?? false);
+    return this.#delivery.hasWork || this.#sender.nextWakeAt() <= now || (this.#journal?.hasWork ?? false);
   }
 
   /** Call it at the end of each turn in which any of the above was called. */

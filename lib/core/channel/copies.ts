@@ -7,6 +7,7 @@ import type { ParentSlot, Replica, SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
 import { Peer } from './peer.js';
 import type { ChannelsPorts, LivePeer } from './ports.js';
+import { SendTimes } from './send-times.js';
 import type { SlotState } from './slot.js';
 
 /** The role of this node for a slot. `takingOver`: it owns the slot, but does not serve it until it has what other nodes hold. */
@@ -19,6 +20,7 @@ type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected'>;
 
 export class Copies {
   readonly self: LivePeer;
+  readonly sendTimes = new SendTimes<Peer>();
   readonly #options: ChannelsOptions;
   readonly #peers = new Map<NodeId, Peer>();
   #table: Table | null = null;
@@ -74,7 +76,7 @@ export class Copies {
   }
 
   peer(id: NodeId): Peer {
-    return this.#peers.get(id) ?? this.#peers.set(id, new Peer(id)).get(id)!;
+    return this.#peers.get(id) ?? this.#peers.set(id, new Peer(id, this.sendTimes)).get(id)!;
   }
 
   /** Live nodes other than this one. */

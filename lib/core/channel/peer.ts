@@ -8,6 +8,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { HeldLog, ReplicationMessage } from '../../wire/replication.js';
 import { Deque } from '../memory/deque.js';
 import type { Replica, ReplicaProgress, SlotLog } from './log.js';
+import type { SendTimes } from './send-times.js';
 import type { SlotState } from './slot.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
@@ -39,6 +40,7 @@ export interface Batch {
 
 export class Peer implements Replica {
   readonly id: NodeId;
+  readonly #sendTimes: SendTimes<Peer> | undefined;
   #generation: Generation = 0;
   #wire: number = WIRE_VERSIONS.wire;
   #isUp = false;
@@ -63,8 +65,9 @@ export class Peer implements Replica {
   #offers = new Set<SlotLog>();
   #messages: ReplicationMessage[] = [];
 
-  constructor(id: NodeId) {
+  constructor(id: NodeId, sendTimes?: SendTimes<Peer>) {
     this.id = id;
+    this.#sendTimes = sendTimes;
   }
 
   get generation(): Generation {
@@ -87,6 +90,7 @@ export class Peer implements Replica {
 
   setLive(isLive: boolean): void {
     this.#isLive = isLive;
+    this.schedule();
   }
 
   /** The link is up. */
@@ -125,20 +129,31 @@ export class Peer implements Replica {
     this.#reset();
   }
 
-  // entries to send
-
-  /** The peer gets what it lacks of the log at `dueAt`, or earlier, with a confirmation or another log. */
-  queueLog(progress: ReplicaProgress, dueAt: number): void {
-    if (dueAt < this.#dueAt) this.#dueAt = dueAt;
-    if (!progress.isQueued) this.#queuedLogs.push(progress);
-    progress.isQueued = true;
+  /** When the first thing that waits has to be sent. That wakes the peer, so all else goes with it. */
+  get sendAt(): number {
+    if (!this.#isUp) return Number.POSITIVE_INFINITY;
+    if (this.#toConfirm > 0 || this.#offers.size > 0 || this.#messages.length > 0) return 0;
+    return this.windowBytes > 0 ? Math.min(this.#dueAt, this.backlogAt) : Number.POSITIVE_INFINITY;
   }
 
-  /** When to send the queued logs. Infinity if there are none, or while the window is full of unconfirmed pushes. */
-  get dueAt(): number {
-    if (!this.#isUp || this.#queuedLogs.length === 0 || this.windowBytes <= 0) return Number.POSITIVE_INFINITY;
-    // a confirmation is about to wake the peer anyway, so deferred entries go with it
-    return this.#toConfirm > 0 ? 0 : this.#dueAt;
+  /** Must follow every change that can make `sendAt` earlier. */
+  schedule(): void {
+    this.#sendTimes?.add(this, this.sendAt);
+  }
+
+  // entries to send
+
+  /** The peer gets what it lacks of the log at `dueAt`, or earlier. */
+  queueLog(progress: ReplicaProgress, dueAt: number): void {
+    if (!progress.isQueued) this.#queuedLogs.push(progress);
+    progress.isQueued = true;
+    if (dueAt >= this.#dueAt) return;
+    this.#dueAt = dueAt;
+    this.schedule();
+  }
+
+  get hasQueuedLogs(): boolean {
+    return this.#queuedLogs.length > 0;
   }
 
   /** How many more bytes may be sent before the peer confirms some. */
@@ -156,6 +171,7 @@ export class Peer implements Replica {
 
   queueBacklog(slot: SlotState): void {
     this.#backlog.add(slot);
+    this.schedule();
   }
 
   /** When to send the next step of the backlog. Infinity if there is none, or while too much is unconfirmed. */
@@ -212,6 +228,7 @@ export class Peer implements Replica {
       this.#onRoundTrip(batch, now);
       batches.push(batch);
     }
+    this.schedule();
     return batches;
   }
 
@@ -226,6 +243,7 @@ export class Peer implements Replica {
 
   queueConfirmation(batch: number): void {
     this.#toConfirm = batch;
+    this.schedule();
   }
 
   /** Tells the peer, with the next confirmation, that this node refused what follows `held` in that log. */
@@ -236,28 +254,27 @@ export class Peer implements Replica {
   /** Asks the peer how much of the log it holds. */
   queueOffer(log: SlotLog): void {
     this.#offers.add(log);
+    this.schedule();
   }
 
   queueMessage(message: ReplicationMessage): void {
     this.#messages.push(message);
-  }
-
-  get hasMessages(): boolean {
-    return this.#toConfirm > 0 || this.#offers.size > 0 || this.#messages.length > 0;
+    this.schedule();
   }
 
   takeMessages(): ReplicationMessage[] {
     const messages: ReplicationMessage[] = [];
     if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
+    this.#toConfirm = 0;
+    if (this.#refused.length > 0) this.#refused = [];
+    if (this.#offers.size === 0 && this.#messages.length === 0) return messages;
     const offers = [...this.#offers].map((log) => log.held);
     for (let i = 0; i < offers.length; i += LIMITS.digestItemsMax) {
       messages.push({ type: 'offer', held: offers.slice(i, i + LIMITS.digestItemsMax) });
     }
     messages.push(...this.#messages);
-    this.#toConfirm = 0;
-    if (this.#refused.length > 0) this.#refused = [];
-    if (this.#offers.size > 0) this.#offers = new Set();
-    if (this.#messages.length > 0) this.#messages = [];
+    this.#offers = new Set();
+    this.#messages = [];
     return messages;
   }
 

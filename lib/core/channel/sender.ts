@@ -37,24 +37,21 @@ export class Sender {
     this.#ports = ports;
   }
 
-  hasWork(now: number): boolean {
-    for (const peer of this.#copies.peers) if (peer.isUp && (dueAtOf(peer) <= now || peer.hasMessages)) return true;
-    return false;
-  }
-
   nextWakeAt(): number {
-    let wakeAt = Number.POSITIVE_INFINITY;
-    for (const peer of this.#copies.peers) wakeAt = Math.min(wakeAt, dueAtOf(peer));
-    return wakeAt;
+    return this.#copies.sendTimes.earliest;
   }
 
   flush(now: number): void {
-    for (const peer of this.#copies.peers) {
-      if (!peer.isUp) continue;
-      if (dueAtOf(peer) <= now) this.#push(peer, now);
-      if (!peer.hasMessages) continue;
-      for (const message of peer.takeMessages()) this.#ports.send(peer.id, message);
+    for (const peer of this.#copies.sendTimes.takeDue(now)) {
+      // its link may have broken since, or its backlog may have to rest for longer
+      if (peer.sendAt <= now) this.#send(peer, now);
+      peer.schedule();
     }
+  }
+
+  #send(peer: Peer, now: number): void {
+    if (peer.windowBytes > 0 && (peer.hasQueuedLogs || peer.backlogAt <= now)) this.#push(peer, now);
+    for (const message of peer.takeMessages()) this.#ports.send(peer.id, message);
   }
 
   #push(peer: Peer, now: number): void {
@@ -182,8 +179,4 @@ export class Sender {
     }
     return entries;
   }
-}
-
-function dueAtOf({ dueAt, backlogAt }: Peer): number {
-  return Math.min(dueAt, backlogAt);
 }
