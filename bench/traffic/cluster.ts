@@ -6,6 +6,7 @@ import type { AppendResult } from '../../lib/core/types.js';
 import { LAN } from '../../test/sim/network-options.js';
 import { World } from '../../test/sim/world.js';
 import { SeededRandom } from '../../test/sim/world-random.js';
+import { callsDuring } from './calls.js';
 import { TurnProgram } from './node-program.js';
 import { type CopyVariant, holdersOf } from './variants.js';
 
@@ -28,10 +29,11 @@ export interface TrafficLoad {
 /** `owner`: each message enters at its owner, as with `publisher()`. `any`: an app at each node publishes to all users. */
 export type Entrance = 'owner' | 'any';
 
-/** All that nodes have sent each other, divided by the messages. The bytes are without the headers of WebSocket and TCP. */
+/** All that nodes have sent each other and have done, divided by the messages. The bytes are without the headers of WebSocket and TCP. */
 export interface TrafficPerMessage {
   readonly frames: number;
   readonly bytes: number;
+  readonly calls: number;
 }
 
 interface Reader {
@@ -92,11 +94,11 @@ export class LoadedCluster {
     const meanGapMs = 1_000 / (perSecond * this.#nodes.length);
     this.#publishAtRandom((WARM_UP_DEFERRALS * this.#deferMs) / meanGapMs, meanGapMs, entrance);
     const before = { ...counters };
-    this.#publishAtRandom(messages, meanGapMs, entrance);
+    const calls = callsDuring(() => this.#publishAtRandom(messages, meanGapMs, entrance)) / messages;
     const frames = (counters.messages - before.messages) / messages;
     const bytes = (counters.bytes - before.bytes) / messages;
     this.#awaitDeliveries();
-    return { frames, bytes };
+    return { frames, bytes, calls };
   }
 
   #isFormed(): boolean {

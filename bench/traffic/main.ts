@@ -1,4 +1,4 @@
-/** `npm run bench:traffic`: counts the frames and bytes that simulated nodes send each other for a message, at several sizes. */
+/** `npm run bench:traffic`: counts the frames, bytes and function calls of simulated nodes for a message, at several sizes. */
 import { Command } from 'commander';
 import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { oneOrMore, run, wholeNumber } from '../harness/command.js';
@@ -26,7 +26,9 @@ const sizes = (text: string): number[] => text.split(',').map(wholeNumber(3, 200
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`;
 
 const command = new Command('npm run bench:traffic --')
-  .description('Counts frames and bytes between simulated nodes for each message, with the same load for each node.')
+  .description(
+    'Counts frames, bytes and function calls of simulated nodes for each message, with the same load for each node.',
+  )
   .option('--nodes <sizes>', 'sizes of the cluster', sizes, [3, 12, 100])
   .option(
     '--through <names>',
@@ -52,9 +54,9 @@ await run<Options>(command, async ({ nodes: counts, through, variants, seed }) =
       const cluster = new LoadedCluster({ seed, nodes, slots, usersPerNode: USERS_PER_NODE, variant });
       for (const entrance of through) {
         for (const [weight, load] of Object.entries(LOADS)) {
-          const { frames, bytes } = cluster.measure(load, ENTRANCES[entrance]!);
+          const { frames, bytes, calls } = cluster.measure(load, ENTRANCES[entrance]!);
           console.log(
-            `  ${entrance}, ${weight} load: ${frames.toFixed(3)} frames and ${bytes.toFixed(0)} bytes a message`,
+            `  ${entrance}, ${weight} load: ${frames.toFixed(3)} frames, ${bytes.toFixed(0)} bytes and ${calls.toFixed(0)} calls a message`,
           );
         }
       }
