@@ -58,6 +58,7 @@ export class LoadedCluster {
   #published = 0;
   #acknowledged = 0;
   #delivered = 0;
+  #longestWaitMs = 0;
 
   constructor({ seed, nodes, slots, usersPerNode, variant }: TrafficSetup) {
     this.#random = new SeededRandom(seed, 3);
@@ -87,6 +88,11 @@ export class LoadedCluster {
     this.#awaitDeliveries();
   }
 
+  /** The longest simulated time from a publish to its answer, in the last measurement. */
+  get longestWaitMs(): number {
+    return this.#longestWaitMs;
+  }
+
   /** @throws Error unless each message is acknowledged and delivered */
   measure({ perSecond, turnMs, messages }: TrafficLoad, entrance: Entrance): TrafficPerMessage {
     for (const node of this.#nodes) node.setTurn(turnMs);
@@ -94,6 +100,7 @@ export class LoadedCluster {
     const meanGapMs = 1_000 / (perSecond * this.#nodes.length);
     this.#publishAtRandom((WARM_UP_DEFERRALS * this.#deferMs) / meanGapMs, meanGapMs, entrance);
     const before = { ...counters };
+    this.#longestWaitMs = 0;
     const calls = callsDuring(() => this.#publishAtRandom(messages, meanGapMs, entrance)) / messages;
     const frames = (counters.messages - before.messages) / messages;
     const bytes = (counters.bytes - before.bytes) / messages;
@@ -147,14 +154,17 @@ export class LoadedCluster {
       entrance === 'owner'
         ? { explicitId: '', publisher: PUBLISHER, seq: ++reader.seq }
         : { explicitId: node.core.newId(), publisher: '', seq: 0 };
-    const message = { channel: reader.channel, user: '', data: DATA, done: this.#onAnswer };
+    const sentAt = this.#world.now;
+    const done = (result: AppendResult): void => this.#onAnswer(result, sentAt);
+    const message = { channel: reader.channel, user: '', data: DATA, done };
     node.receive((now) => node.core.publish({ ...message, ...name, firstTriedAt: now }, now));
     this.#published++;
   }
 
-  readonly #onAnswer = (result: AppendResult): void => {
+  #onAnswer(result: AppendResult, sentAt: number): void {
     if (result.ok) this.#acknowledged++;
-  };
+    this.#longestWaitMs = Math.max(this.#longestWaitMs, this.#world.now - sentAt);
+  }
 
   #awaitDeliveries(): void {
     this.#runUntil(

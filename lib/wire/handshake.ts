@@ -90,6 +90,8 @@ export const WIRE_VERSIONS = { wire: 3, oldestWire: 1 } as const;
 export const WIRE_WITH_KEYS = 2;
 /** Nodes of this version or a later one read the parts `census`, `survivors` and `ids` of a push. */
 export const WIRE_WITH_CENSUS = 3;
+/** Nodes of this version or a later one read `slackMs` in a push. */
+export const WIRE_WITH_SLACK = 3;
 
 /** Settings that two nodes compare. Unless a comment below allows a difference, they must be equal. */
 export interface ClusterSettings {

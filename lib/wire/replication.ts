@@ -5,7 +5,7 @@
 
 import { bytes, fail, uint } from './fields.js';
 import type { LogId, Slot } from './ids.js';
-import { codecOf, listOf, type MessageOf } from './layouts.js';
+import { codecOf, listOf, type MessageOf, optional } from './layouts.js';
 import { LIMITS } from './limits.js';
 
 /** Lower numbers belong to membership. */
@@ -22,8 +22,8 @@ const held = { read: unflatten, write: flatten };
 const slots = listOf(slot, LIMITS.digestItemsMax);
 
 const MESSAGES = {
-  /** Entries, and what was removed (push.ts). */
-  push: [20, { batch: uint, bytes }],
+  /** Entries, and what was removed (push.ts). The confirmation may wait `slackMs` for another frame. */
+  push: [20, { batch: uint, bytes, slackMs: optional(uint) }],
   /**
    * The sender has stored all pushes up to number `batch`, except in the slots of the logs in `refused`. Everything after
    * their `heldUpTo` must be sent again.

@@ -17,6 +17,13 @@ test('a message at a light load costs a push and a confirmation, and the third c
   t.true(frames > 1.7 && frames < 2.3, `${frames} frames`);
 });
 
+test('the third copy confirms with another frame, and no publish waits for that', (t) => {
+  const cluster = clusterOf(12);
+  const { frames } = cluster.measure({ ...LIGHT, messages: 3_000 }, 'owner');
+  t.true(frames < 2.2, `${frames} frames`);
+  t.true(cluster.longestWaitMs < 10, `${cluster.longestWaitMs} ms`);
+});
+
 test('a busy node sends one frame a turn to each peer, and each message to two copies', (t) => {
   for (const nodes of [3, 6]) {
     const { frames, bytes } = clusterOf(nodes).measure(HEAVY, 'owner');

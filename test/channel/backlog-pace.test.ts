@@ -16,7 +16,7 @@ function peerAt(roundTripMs: number): Peer {
 }
 
 function sendStep(peer: Peer, number: number, sentAt: number): void {
-  peer.onSent({ number, bytes: 1_000, backlogBytes: 1_000, sentAt, lastEntries: [], delegated: [] });
+  peer.onSent({ number, bytes: 1_000, backlogBytes: 1_000, sentAt, slackMs: 0, lastEntries: [], delegated: [] });
   peer.pauseBacklog(sentAt + 6);
 }
 

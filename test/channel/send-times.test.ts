@@ -15,7 +15,7 @@ const CHANGES: readonly ((peer: Peer, now: number, n: number) => unknown)[] = [
   (peer, _now, n) => peer.setLive(n % 2 === 0),
   (peer, now, n) => peer.queueLog({} as ReplicaProgress, now + n),
   (peer) => peer.queueBacklog({} as SlotState),
-  (peer) => peer.queueConfirmation(1),
+  (peer, now, n) => peer.queueConfirmation(1, now + n),
   (peer) => peer.queueOffer({} as SlotLog),
   (peer) => peer.queueMessage({ type: 'offer', held: [] }),
   (peer, now, n) => peer.takeConfirmed(now - n, now),
@@ -28,7 +28,7 @@ function send(peer: Peer, now: number, n: number): void {
   if (peer.windowBytes <= 0) return;
   peer.takeQueuedLogs();
   peer.pauseBacklog(now + 1 + n);
-  peer.onSent({ number: now, bytes, backlogBytes: n % 3, sentAt: now, lastEntries: [], delegated: [] });
+  peer.onSent({ number: now, bytes, backlogBytes: n % 3, sentAt: now, slackMs: 0, lastEntries: [], delegated: [] });
 }
 
 test('no peer is taken later than its time, or twice, whatever changes', (t) => {

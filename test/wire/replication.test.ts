@@ -18,6 +18,7 @@ const held = [{ slot: 300, logId: log, heldUpTo: -1 }];
 
 const MESSAGES: readonly [ReplicationMessage, string][] = [
   [{ type: 'push', batch: 7, bytes: Buffer.from('ab', 'hex') }, '931407c401ab'],
+  [{ type: 'push', batch: 7, bytes: Buffer.from('ab', 'hex'), slackMs: 100 }, '941407c401ab64'],
   [{ type: 'confirm', batch: 7, refused: held }, '93150793cd012ca84162436445663031ff'],
   [{ type: 'offer', held }, '921693cd012ca84162436445663031ff'],
   [{ type: 'ask', request: 1, slots: [300], held }, '94170191cd012c93cd012ca84162436445663031ff'],
@@ -25,7 +26,7 @@ const MESSAGES: readonly [ReplicationMessage, string][] = [
 ];
 
 for (const [message, hex] of MESSAGES) {
-  test(`the encoding of ${message.type} is unchanged`, (t) => {
+  test(`${message.type} is still encoded as ${hex}`, (t) => {
     t.is(packr.pack(encodeReplication(message)).toString('hex'), hex);
     t.deepEqual(decodeReplication(packr.unpack(Buffer.from(hex, 'hex')) as unknown[]), message);
   });

@@ -190,7 +190,7 @@ export class Channels {
       case 'push':
         this.#formerSlots.finish();
         for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
-        return peer.queueConfirmation(m.batch);
+        return peer.queueConfirmation(m.batch, now + (m.slackMs ?? 0));
       case 'confirm':
         return this.#receiver.onConfirm(peer, m.batch, m.refused, now);
       case 'offer':

@@ -33,6 +33,8 @@ export interface Batch {
   /** How many of the bytes are from the backlog. */
   readonly backlogBytes: number;
   readonly sentAt: number;
+  /** How long the peer may keep its confirmation back. */
+  readonly slackMs: number;
   readonly lastEntries: readonly LastEntry[];
   /** Publishes that the peer forwarded, and may answer itself once it holds their entries. */
   readonly delegated: readonly WaitingPublish[];
@@ -58,9 +60,12 @@ export class Peer implements Replica {
   #fastestMs = Number.POSITIVE_INFINITY;
   readonly #inFlight = new Deque<Batch>();
   #bytesInFlight = 0;
+  /** When the peer should have sent the first confirmation that is missing. */
+  #expectedAt = Number.POSITIVE_INFINITY;
   #delegated: WaitingPublish[] = [];
   /** The last batch from the peer that this node has yet to confirm; 0 if there is none. */
   #toConfirm = 0;
+  #confirmAt = Number.POSITIVE_INFINITY;
   #refused: HeldLog[] = [];
   #offers = new Set<SlotLog>();
   #messages: ReplicationMessage[] = [];
@@ -103,11 +108,9 @@ export class Peer implements Replica {
     return this.isLive || this.#isUp;
   }
 
-  /** Whether a commit may rely on the peer: its window has room, and it has confirmed all that was sent over `withinMs` ago. */
+  /** Whether a commit may rely on the peer: its window has room, and no confirmation is more than `withinMs` late. */
   isPrompt(now: number, withinMs: number): boolean {
-    if (!this.#isUp || this.#bytesInFlight >= LIMITS.pushWindowBytes) return false;
-    const oldest = this.#inFlight.peek();
-    return oldest === undefined || now - oldest.sentAt <= withinMs;
+    return this.#isUp && this.windowBytes > 0 && now - this.#expectedAt <= withinMs;
   }
 
   connect(generation: Generation, wire: number): void {
@@ -132,8 +135,8 @@ export class Peer implements Replica {
   /** When the first thing that waits has to be sent. That wakes the peer, so all else goes with it. */
   get sendAt(): number {
     if (!this.#isUp) return Number.POSITIVE_INFINITY;
-    if (this.#toConfirm > 0 || this.#offers.size > 0 || this.#messages.length > 0) return 0;
-    return this.windowBytes > 0 ? Math.min(this.#dueAt, this.backlogAt) : Number.POSITIVE_INFINITY;
+    if (this.#offers.size > 0 || this.#messages.length > 0) return 0;
+    return this.windowBytes > 0 ? Math.min(this.#confirmAt, this.#dueAt, this.backlogAt) : this.#confirmAt;
   }
 
   /** Must follow every change that can make `sendAt` earlier. */
@@ -216,6 +219,7 @@ export class Peer implements Replica {
     this.#inFlight.push(batch);
     this.#bytesInFlight += batch.bytes;
     this.#backlogInFlight += batch.backlogBytes;
+    this.#expectedAt = Math.min(this.#expectedAt, batch.sentAt + batch.slackMs);
   }
 
   /** Removes and returns the batches up to this number, which the peer has confirmed. */
@@ -228,8 +232,19 @@ export class Peer implements Replica {
       this.#onRoundTrip(batch, now);
       batches.push(batch);
     }
+    this.#expectedAt = this.#firstExpectedAt();
     this.schedule();
     return batches;
+  }
+
+  #firstExpectedAt(): number {
+    let at = Number.POSITIVE_INFINITY;
+    for (let i = this.#inFlight.first; i < this.#inFlight.end; i++) {
+      const { sentAt, slackMs } = this.#inFlight.at(i)!;
+      if (sentAt >= at) break;
+      at = Math.min(at, sentAt + slackMs);
+    }
+    return at;
   }
 
   #onRoundTrip({ sentAt, backlogBytes }: Batch, now: number): void {
@@ -241,8 +256,10 @@ export class Peer implements Replica {
 
   // other messages to send
 
-  queueConfirmation(batch: number): void {
+  /** It is sent at `dueAt`, or earlier. */
+  queueConfirmation(batch: number, dueAt: number): void {
     this.#toConfirm = batch;
+    this.#confirmAt = this.#refused.length > 0 ? 0 : Math.min(this.#confirmAt, dueAt);
     this.schedule();
   }
 
@@ -266,6 +283,7 @@ export class Peer implements Replica {
     const messages: ReplicationMessage[] = [];
     if (this.#toConfirm > 0) messages.push({ type: 'confirm', batch: this.#toConfirm, refused: this.#refused });
     this.#toConfirm = 0;
+    this.#confirmAt = Number.POSITIVE_INFINITY;
     if (this.#refused.length > 0) this.#refused = [];
     if (this.#offers.size === 0 && this.#messages.length === 0) return messages;
     const offers = [...this.#offers].map((log) => log.held);
@@ -286,6 +304,7 @@ export class Peer implements Replica {
     this.takeDelegated();
     this.#inFlight.clear();
     this.#bytesInFlight = 0;
+    this.#expectedAt = Number.POSITIVE_INFINITY;
     this.#backlog.clear();
     this.#backlogInFlight = 0;
     this.#fastestMs = Number.POSITIVE_INFINITY;

@@ -4,6 +4,7 @@
  * that no client waits for, as when a node joins, are a backlog that goes out in small steps with rests between them. Copies
  * that do not confirm are asked from time to time what they hold.
  */
+import { WIRE_WITH_SLACK } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
@@ -22,6 +23,8 @@ const ASK_ABOVE_ENTRIES = 16;
 const SLOT_BYTES = 1_024;
 /** The rest after a step of the backlog, for a peer that is not joining: copies are missing, or a drain has a deadline. */
 const BACKLOG_REST_MS = 1;
+/** A confirmation that nothing waits for may take this long, so that it rarely needs a frame of its own. */
+const SLACK_MS = 100;
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -71,16 +74,18 @@ export class Sender {
     const bytes = this.#pieces.take();
     const delegated = peer.takeDelegated();
     const number = ++this.#lastBatch;
-    peer.onSent({
-      number,
-      bytes: bytes.length,
-      backlogBytes: bytes.length - awaitedBytes,
-      sentAt: now,
-      lastEntries,
-      delegated,
-    });
-    this.#ports.send(peer.id, { type: 'push', batch: number, bytes });
+    const backlogBytes = bytes.length - awaitedBytes;
+    const slackMs = backlogBytes === 0 && this.#hasTimeToConfirm(peer, lastEntries) ? SLACK_MS : 0;
+    peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
+    this.#ports.send(peer.id, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
+  }
+
+  /** The entries are committed already, no node joins or leaves, and the window is far from full. */
+  #hasTimeToConfirm(peer: Peer, lastEntries: readonly LastEntry[]): boolean {
+    if (peer.wire < WIRE_WITH_SLACK || this.#copies.nextTable !== null) return false;
+    if (peer.windowBytes < LIMITS.pushWindowBytes - LIMITS.pushBytes) return false;
+    return lastEntries.every(({ progress: { log }, s }) => log.isOwn && log.slot.isServed && s <= log.committed);
   }
 
   /** Whether publishers or readers may wait until the peer has the log: it owns the slot, or a commit may need it. */
