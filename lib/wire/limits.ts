@@ -170,6 +170,8 @@ export const LIMITS = {
   pushWindowBytes: 8 * MiB,
   /** Bytes of one message with such entries. A longer one would block the event loop for too long. */
   pushBytes: 256 * KiB,
+  /** How long a confirmation that nothing depends on may wait to share a frame with other replication messages. */
+  confirmSlackMs: 100,
   /** Ids chosen by apps that a node remembers after their messages were removed. It may keep up to twice as many. */
   removedIdsMax: 1_000_000,
   /** A copy that has missed removed messages gets this many of their ids, for each slot. */

@@ -20,10 +20,11 @@ export interface HeldLog {
 
 const held = { read: unflatten, write: flatten };
 const slots = listOf(slot, LIMITS.digestItemsMax);
+const slack = (value: unknown): number => Math.min(uint(value), LIMITS.confirmSlackMs);
 
 const MESSAGES = {
-  /** Entries, and what was removed (push.ts). The confirmation may wait `slackMs` for another frame. */
-  push: [20, { batch: uint, bytes, slackMs: optional(uint) }],
+  /** Entries, and what was removed (push.ts). The confirmation may wait `slackMs` for another of these messages. */
+  push: [20, { batch: uint, bytes, slackMs: optional(slack) }],
   /**
    * The sender has stored all pushes up to number `batch`, except in the slots of the logs in `refused`. Everything after
    * their `heldUpTo` must be sent again.

@@ -1,8 +1,11 @@
 /** When a node confirms a push that may wait, and when the sender counts a confirmation as late. */
 import test from 'ava';
+import { CHANNELS_DEFAULTS } from '../../lib/core/channel/options.js';
 import { Peer } from '../../lib/core/channel/peer.js';
 import { WIRE_VERSIONS } from '../../lib/wire/handshake.js';
 import type { LogId, NodeId } from '../../lib/wire/ids.js';
+import { TestCluster } from '../core/cluster.js';
+import { publishMany } from './work-meter.js';
 
 function linkedPeer(): Peer {
   const peer = new Peer('peer' as NodeId);
@@ -46,4 +49,16 @@ test('a peer is late only after the time that a push allowed it', (t) => {
   t.is(lastPromptAt(), 135);
   peer.takeConfirmed(3, 18);
   t.is(lastPromptAt(), 499);
+});
+
+test('a copy keeps to the limits of a channel while its confirmation waits', (t) => {
+  const cluster = new TestCluster();
+  cluster.startAll(3, { channels: { history: { ...CHANNELS_DEFAULTS.history, messages: 10 } } });
+  const lengths = () => cluster.nodes.map(({ core }) => core.channels.store.channel('room')?.length ?? 0);
+  publishMany(cluster, 10, () => 'room');
+  for (let from = 10; from < 100; from += 5) {
+    publishMany(cluster, 5, () => 'room', { from });
+    cluster.run(CHANNELS_DEFAULTS.deferMs + 10);
+    t.deepEqual(lengths(), [10, 10, 10]);
+  }
 });

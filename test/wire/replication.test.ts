@@ -32,6 +32,10 @@ for (const [message, hex] of MESSAGES) {
   });
 }
 
+test('a peer cannot make a confirmation wait for longer than 100 ms', (t) => {
+  t.like(decodeReplication([20, 7, Buffer.alloc(0), Number.MAX_SAFE_INTEGER]), { slackMs: 100 });
+});
+
 const published = { channel: 'room:1', user: 'bob', explicitId: '', publisher: 'pub', seq: 300, data: '"é"' };
 const place = { slot: 300, log, s: 7, previous: 0, stamp: 1_700_000_000_000_000, isFirst: true };
 

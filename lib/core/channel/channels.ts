@@ -67,6 +67,8 @@ export class Channels {
   #retentionAt = 0;
   #syncAt = 0;
   #appendsSinceFlush = 0;
+  /** A push has come since the last flush, so channels or memory may be over their limits. */
+  #hasReceived = false;
   #failure: Error | null = null;
 
   constructor(options: ChannelsOptions, self: LivePeer, ports: ChannelsPorts) {
@@ -189,6 +191,7 @@ export class Channels {
     switch (m.type) {
       case 'push':
         this.#formerSlots.finish();
+        this.#hasReceived = true;
         for (const stored of this.#receiver.push(peer, m.bytes, now)) this.#journal?.onReceived(stored);
         return peer.queueConfirmation(m.batch, now + (m.slackMs ?? 0));
       case 'confirm':
@@ -331,7 +334,7 @@ export class Channels {
   }
 
   needsFlush(now: number): boolean {
-    if (this.#failure !== null || this.#takeover.hasWork) return true;
+    if (this.#failure !== null || this.#hasReceived || this.#takeover.hasWork) return true;
     return this.#delivery.hasWork || this.#sender.nextWakeAt() <= now || (this.#journal?.hasWork ?? false);
   }
 
@@ -339,6 +342,7 @@ export class Channels {
   flush(now: number): void {
     if (this.#failure !== null) throw this.#failure;
     this.#appendsSinceFlush = 0;
+    this.#hasReceived = false;
     this.lease.update(now);
     this.#journal?.flush();
     this.#takeover.flush(now);

@@ -23,8 +23,6 @@ const ASK_ABOVE_ENTRIES = 16;
 const SLOT_BYTES = 1_024;
 /** The rest after a step of the backlog, for a peer that is not joining: copies are missing, or a drain has a deadline. */
 const BACKLOG_REST_MS = 1;
-/** A confirmation that nothing waits for may take this long, so that it rarely needs a frame of its own. */
-const SLACK_MS = 100;
 
 export class Sender {
   readonly #store: ChannelStore;
@@ -75,7 +73,7 @@ export class Sender {
     const delegated = peer.takeDelegated();
     const number = ++this.#lastBatch;
     const backlogBytes = bytes.length - awaitedBytes;
-    const slackMs = backlogBytes === 0 && this.#hasTimeToConfirm(peer, lastEntries) ? SLACK_MS : 0;
+    const slackMs = backlogBytes === 0 && this.#hasTimeToConfirm(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
     peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
     this.#ports.send(peer.id, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
