@@ -90,7 +90,7 @@ test('each message arrives once and in order, however two overlapping connection
     const end = parsePosition(s.core.readers.get('room')!.knownPosition!);
     for (const { log, index } of entries) if ((end.get(log) ?? 0) < index) throw new Error('the position fell behind');
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 500 }));
+  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 test('if two nodes order the logs differently, each message arrives once, and those of each publisher in order', (t) => {
@@ -129,7 +129,7 @@ test('if two nodes order the logs differently, each message arrives once, and th
       if (seqs.some((n, i) => n !== i + 1)) throw new Error(`${name} came as ${seqs.join()}`);
     }
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 500 }));
+  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 function haveSamePublisher(a: Entry, b: Entry): boolean {

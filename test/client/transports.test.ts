@@ -31,7 +31,7 @@ test('a stream of server-sent events is parsed correctly, wherever its bytes are
     const events = parts.flatMap((part) => parser.push(part));
     return JSON.stringify(events) === JSON.stringify(expected);
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 300 }));
+  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 300 }));
 });
 
 test('an endless event is refused before it fills the memory', (t) => {

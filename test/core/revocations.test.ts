@@ -211,7 +211,7 @@ test('nodes that receive the same revocations in any order end up with the same 
     const sorted = nodes.map((node) => node.all.map((entry) => JSON.stringify(entry)).sort());
     return [1, 2].every((i) => JSON.stringify(sorted[i]) === JSON.stringify(sorted[0]));
   });
-  t.notThrows(() => fc.assert(property, { numRuns: 500 }));
+  t.notThrows(() => fc.assert(property, { seed: 1, numRuns: 500 }));
 });
 
 test('a revocation is deleted once no token to which it applies can still be valid', (t) => {

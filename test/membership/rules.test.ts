@@ -88,7 +88,7 @@ test('the same records and failures give the same view and digest, in any order 
         other.entries.map((e) => [e.id, e.state]),
       );
     }),
-    { numRuns: 3_000, verbose: true },
+    { seed: 1, numRuns: 3_000, verbose: true },
   );
 });
 

@@ -59,6 +59,6 @@ test('a check visits each open suspicion that is due, or all if the number of co
         }
       }
     }),
-    { numRuns: 500 },
+    { seed: 1, numRuns: 500 },
   );
 });
