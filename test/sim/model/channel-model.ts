@@ -49,8 +49,8 @@ export class ChannelModel {
   /** Those that were acknowledged, and cannot have been taken for the repeat of another. */
   readonly stored: readonly Write[];
   readonly readings: readonly ReaderRecord[];
-  /** Keys and edits that two owners may have stored. */
-  readonly #disputable: readonly Write[];
+  /** For each key or edit that two owners may have stored, the largest write that an owner may repeat to settle that. */
+  readonly #repeatable: readonly Write[];
   readonly #limits: Limits;
   readonly #timeline: Timeline;
   /** The latest time at which each write can have taken its place. */
@@ -73,10 +73,15 @@ export class ChannelModel {
     }
     this.writes = all.filter((write) => this.mayBeStored(write));
     this.stored = this.writes.filter((write) => write.outcome === 'stored' && !this.#mayBeRepeat(write));
-    this.#disputable = this.writes.filter(
+    const disputable = this.writes.filter(
       (write) =>
         (write.key ?? write.target) !== undefined &&
         (write.returnedAt - write.calledAt > FIRST_TRY_MS || this.writes.some((other) => hasSameId(other, write))),
+    );
+    this.#repeatable = disputable.map((disputed) =>
+      this.writes
+        .filter(({ key, target }) => key === disputed.key && target === disputed.target)
+        .reduce((largest, write) => (write.bytes > largest.bytes ? write : largest)),
     );
   }
 
@@ -166,7 +171,7 @@ export class ChannelModel {
     const later = [write, ...this.mayFollow(write, at)];
     // an owner writes too: it removes bound and expired keys, and repeats a value or an edit that readers may disagree on
     const expiring = this.writes.filter((other) => other.kind === 'set' && this.#mayExpire(other, NEVER));
-    const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.#disputable;
+    const disputed = this.#timeline.isCalm(write.calledAt, at) ? [] : this.#repeatable;
     // after a fault, it hides the value of a user who is missing, and shows it again when the user is back
     const hidden = this.#timeline.isCalm(-NEVER, at) ? [] : expiring.filter(({ isBound }) => isBound);
     const entries = [...later, ...expiring, ...disputed, ...hidden, ...hidden];

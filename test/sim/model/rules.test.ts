@@ -111,6 +111,13 @@ const removedInOutage = () =>
     .set(1, 'x')
     .write(20, 'remove', 'r', { key: 'key' })
     .away(1, 8 * DAY, 'a');
+const disputedThen = (key: string) =>
+  story()
+    .keeps({ bytes: 4_500 })
+    .set(1, 'first', { returnedAt: 1_500 })
+    .write(2, 'publish', 'x', { bytes: 1_500, returnedAt: 2_002 })
+    .set(3, 'large', { key, bytes: 1_500, returnedAt: 3_002 })
+    .away(1, 4, 'ab');
 const large = () => story().set(1, 'x', { bytes: 300_000 }).write(2, 'clear', 'c');
 
 /** What the case shows, the rule, a history that breaks only this rule, and histories that break none. */
@@ -148,6 +155,12 @@ const CASES: readonly (readonly [string, Rule, Story, ...Story[]])[] = [
     two().keeps({ messages: 1 }).read(3, 'history', 'y'),
     two().read(4_000, 'history'),
     story().write(1, 'publish', 'x', { outcome: 'unknown' }).away(1, 1, 'a').read(3, 'history'),
+  ],
+  [
+    'a message is missing, unless the owner may have pushed it out by repeating the latest value of a disputed key',
+    'nothing-lost',
+    disputedThen('other').read(30, 'history', 'large'),
+    disputedThen('key').read(30, 'history', 'large'),
   ],
   [
     'a value with an id that a clearing has freed is missing after a split',
