@@ -5,7 +5,7 @@
 import { VERSION } from '../version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
-export const FORMAT = 4;
+export const FORMAT = 5;
 
 /** The cluster and the number of slots that history belongs to. A node cannot use history where either differs from its own. */
 export interface JournalScope {
