@@ -5,6 +5,7 @@ import { LIMITS } from '../../wire/limits.js';
 import type { Table } from '../table/table.js';
 import type { ParentSlot, Replica, SlotLog } from './log.js';
 import type { ChannelsOptions } from './options.js';
+import { OtherZones } from './other-zones.js';
 import { Peer } from './peer.js';
 import type { ChannelsPorts, LivePeer } from './ports.js';
 import { SendTimes } from './send-times.js';
@@ -16,11 +17,16 @@ export const ROLE = { none: 0, takingOver: 1, serving: 2 } as const;
 /** A peer that confirms within this time is only slow. */
 const SLOW_PEER_MS = 1_000;
 
-type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected'>;
+const ONE_ZONE_LEFT =
+  'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
+  'check the nodes in the other zones, and the network between the zones';
+
+type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected' | 'warn'>;
 
 export class Copies {
   readonly self: LivePeer;
   readonly sendTimes = new SendTimes<Peer>();
+  readonly otherZones: OtherZones;
   readonly #options: ChannelsOptions;
   readonly #peers = new Map<NodeId, Peer>();
   #table: Table | null = null;
@@ -47,6 +53,7 @@ export class Copies {
     this.#ports = ports;
     this.#options = options;
     this.self = self;
+    this.otherZones = new OtherZones(options);
   }
 
   get table(): Table | null {
@@ -88,6 +95,7 @@ export class Copies {
     const peer = this.peer(id);
     peer.connect(generation, wire);
     this.#changedAt = now;
+    this.updateZones(now);
     return peer;
   }
 
@@ -96,6 +104,15 @@ export class Copies {
     // each failed attempt to reach a dead node is reported too, and must not prolong the waits that follow a change
     if (peer.isUp) this.#changedAt = now;
     peer.disconnect();
+  }
+
+  /** Finds the nodes in other zones that can be reached. If it returns true, commits and targets have to be checked again. */
+  updateZones(now: number): boolean {
+    const wereRequired = this.otherZones.areRequired;
+    if (!this.otherZones.update(this.#peers, now)) return false;
+    this.#targets.fill(undefined);
+    if (wereRequired && this.otherZones.areLost && !this.#refusesPublishes) this.#ports.warn?.(ONE_ZONE_LEFT);
+    return true;
   }
 
   /** A new number for an `ask` to other nodes. Their answers carry it. */
@@ -126,6 +143,8 @@ export class Copies {
     const acceptsFewer = whenShort === 'accept' || (whenShort === 'auto' && machines <= 2);
     this.#requiredHolders = acceptsFewer ? Math.min(acks, others.length + 1) : acks;
     this.#refusesPublishes = others.length + 1 < this.#requiredHolders;
+    this.otherZones.adopt(table, this.self.id);
+    this.updateZones(now);
     return this.#takeRoles(table);
   }
 
@@ -310,7 +329,7 @@ export class Copies {
     const ids =
       this.role(number) === ROLE.none
         ? [this.#table?.ownerOf(number)]
-        : this.#table!.holdersOf(number).concat(this.#nextTable?.holdersOf(number) ?? []);
+        : this.#holdersInTwoZones(number).concat(this.#nextTable?.holdersOf(number) ?? []);
     const extra = this.#extra.get(slot);
     if (extra !== undefined) for (const { id } of extra.keys()) ids.push(id);
     const others = ids.filter((id, i) => id !== undefined && id !== this.self.id && ids.indexOf(id) === i);
@@ -319,6 +338,14 @@ export class Copies {
     this.#sharedTargets.set(name, targets);
     this.#targets[number] = targets;
     return targets;
+  }
+
+  /** The slot's holders. If none that can be reached is in another zone, as after a failure with two copies, also the next node that is. */
+  #holdersInTwoZones(slot: Slot): NodeId[] {
+    const holders = this.#table!.holdersOf(slot);
+    const isElsewhere = (id: NodeId): boolean => this.otherZones.reaches(id);
+    if (!this.otherZones.areRequired || holders.some(isElsewhere)) return holders;
+    return [...holders, this.#table!.orderOf(slot).find(isElsewhere)!];
   }
 
   /** Gives a node a copy of the slot for a while, even if the table does not name it. */
@@ -353,7 +380,7 @@ export class Copies {
 
   /**
    * Queues an entry that was just appended: at once for as many copies as the commit needs, for the others up to `deferMs` later.
-   * If the node that forwarded the publish is a copy that confirms promptly, it gets the entry at once, and is returned.
+   * Returns the node that forwarded the publish, if that is the first copy to get the entry.
    */
   replicateNewEntry(log: SlotLog, forwarder: NodeId | undefined, now: number): Peer | null {
     const { deferMs } = this.#options;
@@ -362,8 +389,7 @@ export class Copies {
     let needed = Math.max(1, this.#requiredHolders - 1);
     // while a node joins or leaves, the new holders have to keep up, so nothing is deferred
     if (this.#nextTable !== null || deferMs === 0) needed = targets.length;
-    let first: Peer | null = null;
-    for (const peer of targets) if (peer.id === forwarder && peer.isPrompt(now, deferMs)) first = peer;
+    const first = this.#firstCopy(targets, forwarder, now);
     if (first !== null) needed--;
     for (const peer of targets) {
       if (!peer.isUp) continue;
@@ -372,23 +398,52 @@ export class Copies {
       peer.queueLog(log.progressOf(peer), isDue ? now : now + deferMs);
     }
     // too few peers are prompt: send to all, and the fastest will complete the commit
-    if (needed > 0) this.replicateLog(log, now);
+    if (needed > 0 || (first === null && this.otherZones.areRequired)) this.replicateLog(log, now);
+    return first !== null && first.id === forwarder ? first : null;
+  }
+
+  /** The prompt copy that must get a new entry at once, if any: the forwarder, but one in another zone if the commit needs that. */
+  #firstCopy(targets: readonly Peer[], forwarder: NodeId | undefined, now: number): Peer | null {
+    const { otherZones } = this;
+    let first: Peer | null = null;
+    for (const peer of targets) {
+      const isCandidate = otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder;
+      if (!isCandidate || !peer.isPrompt(now, this.#options.deferMs)) continue;
+      if (first === null || peer.id === forwarder) first = peer;
+    }
     return first;
   }
 
+  /** Gives a copy to one more node if the commit of entry `s` is late, and returns whether it did. */
+  addNextCopy(log: SlotLog, s: number, waitedMs: number, now: number): boolean {
+    const { slot } = log;
+    if (waitedMs < this.#options.hedgeMs || (this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
+    if (this.otherZones.heldUpTo(log) < s) {
+      if (this.#addCopyAmong(({ id }) => this.otherZones.reaches(id), 1, slot, waitedMs, now)) return true;
+      // another copy in this zone would not help
+      if (log.copiesOf(s) >= this.#requiredHolders) return false;
+    }
+    return this.#addCopyAmong(() => true, this.#requiredHolders - 1, slot, waitedMs, now);
+  }
+
   /**
-   * Gives a copy to one more node if a commit is late, and returns whether it did. That node needs the slot's whole history, which
-   * would make a busy cluster slower still. So it waits longer for each of the present copies that may yet confirm.
+   * The commit waits for `needed` of the peers that `counts` accepts. A new copy needs the slot's whole history, which would make a
+   * busy cluster slower still. So it waits longer for each of the present copies that may yet confirm.
    */
-  addNextCopy(slot: ParentSlot, waitedMs: number, now: number): boolean {
-    const { hedgeMs } = this.#options;
-    if (waitedMs < hedgeMs || (this.#extra.get(slot)?.size ?? 0) >= LIMITS.extraCopiesMax) return false;
+  #addCopyAmong(
+    counts: (peer: Peer) => boolean,
+    needed: number,
+    slot: ParentSlot,
+    waitedMs: number,
+    now: number,
+  ): boolean {
+    const mayConfirm = (peer: Peer): boolean => counts(peer) && peer.isPrompt(now, SLOW_PEER_MS);
     const targets = this.targetsOf(slot);
-    const holders = 1 + targets.filter((peer) => peer.isPrompt(now, SLOW_PEER_MS)).length;
-    if (waitedMs < hedgeMs + (holders + 1 - this.#requiredHolders) * SLOW_PEER_MS) return false;
+    if (waitedMs < this.#options.hedgeMs + (targets.filter(mayConfirm).length + 1 - needed) * SLOW_PEER_MS)
+      return false;
     for (const id of this.#table!.orderOf(slot.number)) {
       const peer = id === this.self.id ? undefined : this.#peers.get(id);
-      if (!peer?.isPrompt(now, SLOW_PEER_MS) || targets.includes(peer)) continue;
+      if (peer === undefined || !mayConfirm(peer) || targets.includes(peer)) continue;
       this.addExtraCopy(slot, peer, now);
       return true;
     }

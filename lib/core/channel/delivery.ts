@@ -143,8 +143,9 @@ export class Delivery {
 
   /** Commits what enough nodes hold by now, and delivers it. */
   advance(now: number): void {
+    const { requiredHolders, self, otherZones } = this.#copies;
     for (const log of this.#toRecheck) {
-      if (!log.slot.isServed || !log.commit(this.#copies.requiredHolders, this.#copies.self.id)) continue;
+      if (!log.slot.isServed || !log.commit(requiredHolders, self.id, otherZones.committableUpTo(log))) continue;
       this.#deliverPending(log, now);
       if (this.#heldUp.size === 0) continue;
       for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
@@ -290,7 +291,8 @@ export class Delivery {
     if (isAnswered) return;
     const copies = log.copiesOf(s);
     // if the publisher sent the message again, it may have been delivered long ago and have lost a copy since
-    const isStored = copies >= this.#copies.requiredHolders && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
+    const hasCopies = copies >= this.#copies.requiredHolders && this.#copies.otherZones.heldUpTo(log) >= s;
+    const isStored = hasCopies && (channel.findPart(log)?.deliveredUpTo ?? 0) >= s;
     if (isStored) this.#answer(publish, publish.success(copies));
     else this.#toAnswer.push(publish);
   }
@@ -309,11 +311,10 @@ export class Delivery {
   /** If entries are not committed in time, one more node gets a copy of them. */
   hedge(now: number): void {
     for (const [, pending] of this.#uncommitted) {
-      const { since, log } = pending.peek()!;
-      const { slot } = log;
-      if (!this.#copies.addNextCopy(slot, now - since, now)) continue;
+      const { since, log, s } = pending.peek()!;
+      if (!this.#copies.addNextCopy(log, s, now - since, now)) continue;
       this.#hedges++;
-      this.#copies.replicateSlot(this.#store.slot(slot.number), now);
+      this.#copies.replicateSlot(this.#store.slot(log.slot.number), now);
     }
   }
 

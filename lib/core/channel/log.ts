@@ -198,11 +198,11 @@ export class SlotLog {
     return copies;
   }
 
-  /** Commits the entries that `required` nodes hold (R2). Returns false if all of them were committed before. */
-  commit(required: number, self: NodeId): boolean {
+  /** Commits the entries up to `limit` that `required` nodes hold (R2). Returns false if all of them were committed before. */
+  commit(required: number, self: NodeId, limit: number): boolean {
     // the writer held each entry when it sent it, so two nodes have held what this node has of another node's log
     const isReceived = this.#writer?.node !== self;
-    const upto = isReceived && required <= 2 ? this.#end : this.heldByAtLeast(required);
+    const upto = Math.min(limit, isReceived && required <= 2 ? this.#end : this.heldByAtLeast(required));
     if (upto <= this.#committed) return false;
     this.#committed = upto;
     return true;
@@ -214,6 +214,14 @@ export class SlotLog {
     let highest = 0;
     for (let one = this.#progress; one !== null; one = one.following)
       if (one.match > highest && this.copiesOf(one.match) >= required) highest = one.match;
+    return Math.min(this.#end, highest);
+  }
+
+  /** The last entry up to which one of these peers holds the log. */
+  heldByOneOf(peers: ReadonlySet<NodeId>): number {
+    let highest = 0;
+    for (let one = this.#progress; one !== null; one = one.following)
+      if (one.match > highest && one.peer.seemsAlive && peers.has(one.peer.id)) highest = one.match;
     return Math.min(this.#end, highest);
   }
 }

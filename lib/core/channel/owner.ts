@@ -258,7 +258,7 @@ export class Owner {
   }
 
   /**
-   * Whether the node that forwarded the publish may answer it as soon as it holds the entry. Two nodes hold it then.
+   * Whether the node that forwarded the publish may answer it as soon as it holds the entry. Two nodes hold it then, in two zones if required.
    * That must be enough for the commit, and nothing but earlier publishes in this log may still wait for delivery.
    */
   #mayDelegate(channel: Channel): boolean {

@@ -172,12 +172,13 @@ export class Sender {
     this.#copies.replicateSlot(slot, now);
   }
 
-  /** Number of entries that too few nodes hold for a commit, in the slots that this node serves. */
+  /** Number of entries that too few nodes or zones hold for a commit, in the slots that this node serves. */
   unconfirmed(): number {
+    const { requiredHolders, otherZones } = this.#copies;
     let entries = 0;
     for (const { isServed, logs } of this.#store.slots) {
       for (const log of isServed ? logs : []) {
-        if (log.count > 0) entries += log.end - Math.min(log.end, log.heldByAtLeast(this.#copies.requiredHolders));
+        if (log.count > 0) entries += log.end - Math.min(log.heldByAtLeast(requiredHolders), otherZones.heldUpTo(log));
       }
     }
     return entries;
