@@ -12,6 +12,10 @@ import { entryOfValue } from './values.js';
 export const KEY_EXISTS = refusal('exists');
 const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no longer known whether this message got it');
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
+const SHARE_USED = refusal(
+  'keys-full',
+  "the owner's memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory",
+);
 const NEEDS_USER = refusal(
   'bad-request',
   "`while: 'connected'` needs a user: a client must log in, and an app names one with `as`",
@@ -34,7 +38,8 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   if (!hasValue && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
   const growth = growthOf(ofChannel, key, lengthOf(entry));
-  return growth <= 0 || keys.reservedBytes + growth <= keys.reservedBytesMax ? null : MEMORY_FULL;
+  if (growth <= 0 || keys.hasRoomFor(entry.user, growth)) return null;
+  return entry.user === '' ? MEMORY_FULL : SHARE_USED;
 }
 
 /**

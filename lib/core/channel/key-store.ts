@@ -11,12 +11,14 @@ import type { Slot } from '../../wire/ids.js';
 import { matches } from '../pattern.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import { censusName } from './census.js';
-import { bytesOfKept, type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
+import { type Kept, Keys, keptNameOf, type Newest, nameOfDeletion } from './keys.js';
 import type { ChannelsOptions, KeyLimits } from './options.js';
+import { Tombstones } from './tombstones.js';
+import { ValueBudget } from './value-budget.js';
 
 /** Values may take this share of the memory for history. They are never evicted, so the rest must be left for messages. */
 const VALUES_SHARE = 1 / 2;
-/** Tombstones may take this share. Beyond it, the oldest are forgotten. */
+/** Tombstones may take this share. Beyond it, some are forgotten early. */
 const TOMBSTONES_SHARE = 1 / 8;
 /** The operator is warned when the values, or the keys of a channel, reach this share of their limit. */
 const NEARLY_FULL_SHARE = 3 / 4;
@@ -58,14 +60,12 @@ export class KeyStore {
   readonly #ofGroups = new Set<Keys>();
   readonly #withAge = new Set<Keys>();
   readonly #nearlyFull = new Set<Keys>();
-  /** Kept entries that remove their key, in the order in which they were kept. */
-  readonly #tombstones = new Set<Kept>();
+  readonly #tombstones: Tombstones;
+  readonly #budget: ValueBudget;
   readonly #reader = new EntryReader();
   readonly #otherReader = new EntryReader();
   #lastNumber = 0;
   #bytes = 0;
-  #reservedBytes = 0;
-  #tombstoneBytes = 0;
   #count = 0;
   #wasUsed = false;
   #wasCrowded = false;
@@ -73,6 +73,8 @@ export class KeyStore {
   constructor(options: ChannelsOptions, ports: KeyStorePorts) {
     this.#options = options;
     this.#ports = ports;
+    this.#tombstones = new Tombstones(options.historyBytesPerNode * TOMBSTONES_SHARE);
+    this.#budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE);
   }
 
   /** Memory that is taken besides the entries in channels. */
@@ -82,15 +84,20 @@ export class KeyStore {
 
   /** Memory that the values take once all of them are kept. */
   get reservedBytes(): number {
-    return this.#reservedBytes;
+    return this.#budget.bytes;
   }
 
   get reservedBytesMax(): number {
-    return this.#options.historyBytesPerNode * VALUES_SHARE;
+    return this.#budget.bytesMax;
+  }
+
+  /** Whether a value of this user may add to `reservedBytes`. */
+  hasRoomFor(user: string, growth: number): boolean {
+    return this.#budget.admits(user, growth);
   }
 
   get isNearlyFull(): boolean {
-    return this.#reservedBytes >= this.reservedBytesMax * NEARLY_FULL_SHARE;
+    return this.reservedBytes >= this.reservedBytesMax * NEARLY_FULL_SHARE;
   }
 
   /** The channels in which groups of workers are stored. */
@@ -261,22 +268,23 @@ export class KeyStore {
 
   /** Makes the entry the key's value, unless that has a newer one. Returns whether it did. */
   #record(key: string, entry: EntryReader): boolean {
-    const { channel, version, stamp } = entry;
+    const { channel, version, stamp, user } = entry;
     const { tagged } = entry;
     return this.#recordIn(channel, entry.slot, {
       // reuse the string that the maps already hold, so that the key takes memory once
       key: this.of(channel)?.newestOf(key)?.key ?? key,
       version,
       stamp,
+      user,
       length: entry.isNull || entry.isDeletion ? 0 : entry.length,
-      boundTo: tagged?.while === undefined ? undefined : entry.user,
+      boundTo: tagged?.while === undefined ? undefined : user,
       isHidden: tagged?.hidden === true,
     });
   }
 
   #recordIn(channel: string, slot: Slot, newest: Newest): boolean {
     const keys = this.of(channel) ?? this.#addChannel(channel, slot);
-    return this.#change(keys, () => keys.record(newest));
+    return this.#change(keys, newest.key, () => keys.record(newest));
   }
 
   #addChannel(channel: string, slot: Slot): Keys {
@@ -311,9 +319,9 @@ export class KeyStore {
       number,
       censusName: censusName(channel, key),
     };
-    this.#change(keys, () => keys.keep(kept));
+    this.#change(keys, key, () => keys.keep(kept));
     this.#slots.get(keys.slot)!.kept.add(kept);
-    if (copy.isNull || copy.isDeletion) this.#addTombstone(kept);
+    if (copy.isNull || copy.isDeletion) this.#addTombstone(kept, copy.user);
     return isNew;
   }
 
@@ -321,12 +329,11 @@ export class KeyStore {
     return isErased && !this.#otherReader.read(old.bytes, 0).isErased;
   }
 
-  #addTombstone(kept: Kept): void {
-    this.#tombstones.add(kept);
-    this.#tombstoneBytes += bytesOfKept(kept);
-    while (this.#tombstoneBytes > this.#options.historyBytesPerNode * TOMBSTONES_SHARE) {
+  #addTombstone(kept: Kept, user: string): void {
+    this.#tombstones.add(kept, user);
+    for (let surplus = this.#tombstones.surplus; surplus !== undefined; surplus = this.#tombstones.surplus) {
       this.#wasCrowded = true;
-      this.forget(this.oldestTombstone!);
+      this.forget(surplus);
     }
   }
 
@@ -340,7 +347,7 @@ export class KeyStore {
   }
 
   get oldestTombstone(): Kept | undefined {
-    return this.#tombstones.values().next().value;
+    return this.#tombstones.oldest;
   }
 
   /** Forgets the kept entry, and its key too unless that has a newer entry. */
@@ -349,7 +356,7 @@ export class KeyStore {
     const { keys, key, version } = kept;
     this.#unkeep(kept);
     const newest = keys.newestOf(key)!;
-    if (newest.version === version) this.#change(keys, () => keys.forget(newest));
+    if (newest.version === version) this.#change(keys, key, () => keys.forget(newest));
     if (keys.isEmpty) this.#dropChannel(keys);
     this.#ports.onPurged(keys.channel);
   }
@@ -368,7 +375,7 @@ export class KeyStore {
 
   #dropChannel(keys: Keys): void {
     this.#bytes -= keys.bytes;
-    this.#reservedBytes -= keys.reservedBytes;
+    this.#budget.dropChannel(keys.reservedBytes);
     this.#count -= keys.count;
     this.#channels.delete(keys.channel);
     this.#withBound.delete(keys);
@@ -378,32 +385,36 @@ export class KeyStore {
     const { channels } = this.#slots.get(keys.slot)!;
     channels.delete(keys);
     if (channels.size === 0) this.#slots.delete(keys.slot);
-    if (keys.kept.size > 0) this.#ports.slices.start(this.#releaseAll(keys));
+    if (!keys.isEmpty) this.#ports.slices.start(this.#releaseAll(keys));
   }
 
   *#releaseAll(keys: Keys): Work {
-    for (const kept of keys.kept.values()) {
-      this.#release(kept);
+    for (const newest of keys.allNewest()) {
+      this.#budget.release(newest);
+      const kept = keys.kept.get(newest.key);
+      if (kept !== undefined) this.#release(kept);
       yield COST.check;
     }
   }
 
   #unkeep(kept: Kept): void {
-    this.#change(kept.keys, () => kept.keys.unkeep(kept));
+    this.#change(kept.keys, kept.key, () => kept.keys.unkeep(kept));
     this.#release(kept);
   }
 
   #release(kept: Kept): void {
     this.#slots.get(kept.keys.slot)?.kept.delete(kept);
-    if (this.#tombstones.delete(kept)) this.#tombstoneBytes -= bytesOfKept(kept);
+    this.#tombstones.delete(kept);
   }
 
-  /** Runs the change, and updates the totals over all channels. */
-  #change<T>(keys: Keys, change: () => T): T {
+  /** Runs a change of one key, and updates the totals over all channels. */
+  #change<T>(keys: Keys, key: string, change: () => T): T {
     const { bytes, reservedBytes, count } = keys;
+    const before = keys.newestOf(key);
     const result = change();
+    const after = keys.newestOf(key);
+    if (after !== before) this.#budget.replace(before, after, keys.reservedBytes - reservedBytes);
     this.#bytes += keys.bytes - bytes;
-    this.#reservedBytes += keys.reservedBytes - reservedBytes;
     this.#count += keys.count - count;
     if (keys.bound.size > 0) this.#withBound.add(keys);
     else this.#withBound.delete(keys);

@@ -22,6 +22,8 @@ export interface Newest {
   readonly key: string;
   readonly version: string;
   readonly stamp: number;
+  /** The sender of the entry; '' for the app. */
+  readonly user: string;
   /** The length of the entry; 0 if it removes the key. */
   readonly length: number;
   /** The user, if the value lasts only while that user is there. */
@@ -79,7 +81,7 @@ export function growthOf(keys: Keys | undefined, key: string, length: number): n
   return ofChannel + bytesOfValue({ key, length }) - bytesOfValue(keys?.newestOf(key));
 }
 
-function bytesOfValue(newest: Pick<Newest, 'key' | 'length'> | undefined): number {
+export function bytesOfValue(newest: Pick<Newest, 'key' | 'length'> | undefined): number {
   return newest === undefined || newest.length === 0 ? 0 : KEY_BYTES + newest.key.length + newest.length;
 }
 
@@ -179,6 +181,10 @@ export class Keys {
 
   newestOf(key: string): Newest | undefined {
     return this.#newest.get(key);
+  }
+
+  allNewest(): Iterable<Newest> {
+    return this.#newest.values();
   }
 
   /** Returns false if the key has a newer entry. */

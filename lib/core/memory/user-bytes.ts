@@ -1,5 +1,5 @@
 /**
- * Finds the users whose messages take too much of this node's history, in constant memory. Users share counters, so a figure
+ * Finds the users who take too much of a store, such as this node's history, in constant memory. Users share counters, so a figure
  * may be too high, by about the bytes of all users divided by the number of counters.
  */
 import { hash32 } from '../../wire/slot.js';
@@ -23,7 +23,11 @@ export class UserBytes {
 
   /** `bytes` is negative when an entry is removed. */
   add(user: string, bytes: number): void {
-    const key = this.keyOf(user);
+    this.addTo(this.keyOf(user), bytes);
+  }
+
+  addTo(key: number, bytes: number): void {
+    if (key < 0) return;
     const wasHeavy = this.isHeavy(key);
     this.#bytes[key]! += bytes;
     if (this.isHeavy(key) === wasHeavy) return;
