@@ -247,6 +247,25 @@ program
   )
   .action(lazy('runToken', () => import('./token.js')));
 
+withApiKeyOptions(program.command('key'))
+  .description('derive a key from the API key that allows only some calls; send it in place of the API key')
+  .requiredOption('--allow <RIGHT...>', 'a right; repeatable')
+  .option('--json', 'print one JSON object')
+  .hook('preAction', prepare)
+  .addHelpText(
+    'after',
+    `
+Rights:
+  metrics           read /metrics and the status of the cluster
+  inspect           list channels, users and groups, but read no messages
+  publish:PATTERN   publish to these channels; * matches anything, but only @* matches @alice, and only #* matches #jobs
+  read:PATTERN      subscribe to these channels, and read their history, state and presence
+  group:NAME        work in this group; to create it, the key also needs read for its channels
+
+The key works at every node that has the API key, until that is removed.`,
+  )
+  .action(lazy('runKey', () => import('./key.js')));
+
 withCommonOptions(program.command('top'))
   .description('watch a cluster: nodes, slots, clients and rates, refreshed every second')
   .option('--interval <TIME>', 'how often to refresh', '1s')
@@ -267,11 +286,15 @@ function lazy<Name extends string>(name: Name, load: () => Promise<Record<Name, 
   return async (...args: unknown[]): Promise<void> => (await load())[name](...(args as never[]));
 }
 
-function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster'): Command {
+function withApiKeyOptions(command: Command, help = "the nodes' --api-key"): Command {
   return command
-    .addOption(new Option('--node <URL>', nodeHelp).env('HALOD_NODE').default('http://127.0.0.1:7400'))
-    .addOption(new Option('--api-key <K>', "the nodes' --api-key, if they have one").env('HALOD_API_KEY'))
-    .addOption(new Option('--api-key-file <FILE>', 'a file that contains it').env('HALOD_API_KEY_FILE'))
+    .addOption(new Option('--api-key <K>', help).env('HALOD_API_KEY'))
+    .addOption(new Option('--api-key-file <FILE>', 'a file that contains it').env('HALOD_API_KEY_FILE'));
+}
+
+function withCommonOptions(command: Command, nodeHelp = 'any node of the cluster'): Command {
+  command.addOption(new Option('--node <URL>', nodeHelp).env('HALOD_NODE').default('http://127.0.0.1:7400'));
+  return withApiKeyOptions(command, "the nodes' --api-key if they have one, or a key from halod key")
     .addOption(
       new Option('--tls-ca <FILE>', "also trust this authority, which signed the nodes' certificates").env(
         'HALOD_TLS_CA',

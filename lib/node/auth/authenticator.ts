@@ -1,10 +1,9 @@
 /**
- * Identifies the sender of a request: an app by the API key, a user by a token or by asking the app (`authenticate`). If a node
+ * Identifies the sender of a request: an app by the API key or a limited key, a user by a token or by asking the app (`authenticate`). If a node
  * has neither token settings nor `authenticate`, clients can claim to be any user. But if it has an API key and no `authorize`,
  * these clients may only read.
  */
 
-import { timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { usesTokens } from '../../config/complete.js';
 import type { NodeOptions } from '../../config/options.js';
@@ -16,7 +15,9 @@ import { checkUser } from '../../wire/names.js';
 import type { UserLog } from '../inspection/user-log.js';
 import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
+import { ApiKeys } from './api-keys.js';
 import type { AppGate } from './app-gate.js';
+import { type Callers, checkRights, lacksRight } from './callers.js';
 import { type Principal, type TokenOptions, Tokens } from './tokens.js';
 
 export interface Credentials {
@@ -49,7 +50,7 @@ export interface AuthenticatorPorts {
 }
 
 export class Authenticator {
-  readonly #keys: readonly Buffer[];
+  readonly #keys: ApiKeys;
   readonly #tokens: Tokens | null;
   readonly #appGate: AppGate;
   readonly #ports: AuthenticatorPorts;
@@ -59,7 +60,7 @@ export class Authenticator {
 
   constructor(options: TokenOptions & Pick<NodeOptions, 'apiKey'>, appGate: AppGate, ports: AuthenticatorPorts) {
     this.#appGate = appGate;
-    this.#keys = options.apiKey.map((key) => Buffer.from(key));
+    this.#keys = new ApiKeys(options.apiKey);
     const keysRemoved = (ids: ReadonlySet<string>): void => ports.expiry.keysRemoved(ids);
     this.#tokens = usesTokens(options) ? new Tokens(options, { warn: ports.warn, keysRemoved }) : null;
     this.#ports = ports;
@@ -76,13 +77,12 @@ export class Authenticator {
   /** Whether every client may do what apps may do. */
   get trustsEveryone(): boolean {
     const { authenticates, authorizes } = this.#appGate;
-    return this.#keys.length === 0 && this.#tokens === null && !authenticates && !authorizes;
+    return this.#keys.isEmpty && this.#tokens === null && !authenticates && !authorizes;
   }
 
+  /** Whether it is an API key, or a limited key that was derived from one. */
   isApiKey(bearer: string): boolean {
-    if (bearer === '' || this.#keys.length === 0) return false;
-    const given = Buffer.from(bearer);
-    return this.#keys.some((key) => isSame(given, key));
+    return this.#keys.identify(bearer) !== undefined;
   }
 
   /** @throws OptionError */
@@ -144,11 +144,13 @@ export class Authenticator {
 
   #identify(credentials: Credentials, request: IncomingMessage | null): Principal | Promise<Principal> {
     const { bearer, token } = credentials;
-    if (this.isApiKey(bearer)) {
-      return { user: checkUser(credentials.user), grants: APP_GRANTS, info: '', keyId: '' };
-    }
+    const app = this.#keys.identify(bearer);
+    if (app !== undefined && credentials.user === '') return app;
+    // a user reads its own channel, and is the sender of what it publishes
+    if (app?.rights !== undefined) throw lacksRight('the API key itself, because it names a user');
+    if (app !== undefined) return { ...app, user: checkUser(credentials.user) };
     // a value with three parts is a JWT, and not a wrong API key
-    if (bearer !== '' && this.#keys.length > 0 && bearer.split('.').length !== 3) this.#countGuess();
+    if (bearer !== '' && !this.#keys.isEmpty && bearer.split('.').length !== 3) this.#countGuess();
     const appIdentifies = this.#appGate.authenticates && request !== null;
     if (this.#tokens !== null && !(appIdentifies && token === '' && bearer === '')) {
       return this.#authenticateToken(token || bearer, request);
@@ -161,7 +163,7 @@ export class Authenticator {
     const user = checkUser(credentials.user);
     if (this.#appGate.authorizes) return { user, grants: this.#appGate.createGrants({ user }), info: '', keyId: '' };
     // this node has no API key, so every client may do what apps may do
-    if (this.#keys.length === 0) return { user, grants: APP_GRANTS, info: '', keyId: '' };
+    if (this.#keys.isEmpty) return { user, grants: APP_GRANTS, info: '', keyId: '' };
     if (bearer !== '') {
       this.#ports.stats.refusedKeys++;
       throw new HalodError('unauthorized', 'the API key is wrong');
@@ -169,11 +171,12 @@ export class Authenticator {
     return { user, grants: { ...ALL_GRANTS, publish: [] }, info: '', keyId: '' };
   }
 
-  /** For calls that only apps may make. @throws HalodError `unauthorized` */
-  requireApp(access: Access): void {
-    if (access.grants.isApp) return;
+  /** @throws HalodError `forbidden` for a limited key, and `unauthorized` for a client, if it is not one of `callers` */
+  checkCaller(access: Access, callers: Callers): void {
+    if (access.grants.isApp) return checkRights(access, callers);
+    if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
     this.#ports.stats.refusedKeys++;
-    const hint = this.#keys.length === 0 ? ', and this node has none: start it with --api-key' : '';
+    const hint = this.#keys.isEmpty ? ', and this node has none: start it with --api-key' : '';
     throw new HalodError('unauthorized', `this call needs the API key${hint}`);
   }
 
@@ -192,7 +195,7 @@ export class Authenticator {
 
   async #authenticateToken(token: string, request: IncomingMessage | null): Promise<Principal> {
     try {
-      const hasKey = this.#keys.length > 0;
+      const hasKey = !this.#keys.isEmpty;
       if (token === '') throw new HalodError('unauthorized', `${hasKey ? 'the API key or ' : ''}a token is missing`);
       if (hasKey && token.split('.').length !== 3)
         throw new HalodError('unauthorized', 'the API key is wrong, or the token is not valid');
@@ -207,10 +210,4 @@ export class Authenticator {
       throw error;
     }
   }
-}
-
-/** Takes as long whatever the key's content and length are. */
-function isSame(given: Buffer, key: Buffer): boolean {
-  const hasSameLength = given.length === key.length;
-  return timingSafeEqual(given, hasSameLength ? key : given) && hasSameLength;
 }

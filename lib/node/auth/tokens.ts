@@ -15,15 +15,18 @@ import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { remember } from '../../wire/remember.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
+import type { Rights } from './limited-key.js';
 
 export interface Principal {
   readonly user: string;
   readonly grants: Grants;
   /** The application's `info` about the user, as JSON; '' if there is none. */
   readonly info: string;
-  /** The key of the key set that signed the token; '' if none did. */
+  /** Names the secret or the key of the key set on which the credential depends; '' without a credential. */
   readonly keyId: string;
-  /** Patterns of the sockets that the token allows; absent if there is no token. */
+  /** Present for a limited key. */
+  readonly rights?: Rights;
+  /** Patterns of the sockets that the token allows; absent for the API key, and without a token. */
   readonly sockets?: readonly string[];
   /** With `--centrifugo`: the token is only for subscribing to this channel, on a connection that its user has already. */
   readonly channel?: string;

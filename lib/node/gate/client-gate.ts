@@ -9,6 +9,7 @@ import { plainError } from '../../wire/error-meanings.js';
 import { CLOSE, HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Access } from '../auth/authenticator.js';
+import { CONNECTING } from '../auth/callers.js';
 import type { Turns } from '../auth/turns.js';
 import type { Pausable } from '../limits/quota.js';
 import { ClientConnection, type SessionPlace } from './connection.js';
@@ -142,6 +143,7 @@ export abstract class ClientGate<Command> extends ClientConnection implements Pa
 
   /** Counts the client towards the limits of its user, and opens its session. @throws HalodError */
   protected admit(access: Access, place: SessionPlace): void {
+    this.context.authenticator.checkCaller(access, CONNECTING);
     const address = this.allowance?.address;
     this.allowance?.admit(access, 'connection');
     // a node without keys cannot tell the app from a crowd of clients, so all share the time of a turn

@@ -14,6 +14,7 @@ import type { NodeContext } from '../node-context.js';
 import { answerOf } from './publish.js';
 import { announcedBytes, bodyText, checkBodyHeaders, credentialsFrom, joined } from './request.js';
 import { destroy, endWithTimeout } from './respond.js';
+import { ROUTES } from './routes.js';
 import { publishAnswer, readSimpleHead, type SimpleHead, upgradeRequestOf } from './simple-http.js';
 import type { SocketKeeper } from './sockets.js';
 
@@ -123,6 +124,7 @@ class FastConnection {
         if (this.#hasAddressLimits || !origins.allowsHost(head)) return null;
       } else if (!authenticator.isApiKey(credentials.bearer)) return null;
       const access = authenticator.authenticate(credentials) as Access;
+      authenticator.checkCaller(access, ROUTES.publish.allow);
       return publishHook.appliesTo(access) ? null : access;
     } catch {
       return null;

@@ -1,13 +1,19 @@
 /** Handles the calls below `/v1/groups`. */
 import type { ServerResponse } from 'node:http';
+import { maySubscribe } from '../../core/session/grants.js';
 import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import type { Access } from '../auth/authenticator.js';
+import { lacksRight } from '../auth/callers.js';
 import { batchJson } from '../groups/batch-json.js';
+import { settingsFrom } from '../groups/fields.js';
 import type { GroupDesk } from '../groups/group-desk.js';
 import { decoded, parseObject, readBody } from './request.js';
 
 /** `rest`: what follows `/v1/groups/`; null for the list. Returns the JSON of the answer. @throws HalodError */
 export async function callGroups(
   groups: GroupDesk,
+  access: Access,
   rest: string | null,
   response: ServerResponse,
 ): Promise<string | Uint8Array> {
@@ -20,14 +26,39 @@ export async function callGroups(
       'a group takes PUT, GET and DELETE at /v1/groups/NAME, and POST at its /next and /ack',
     );
   const name = decoded(encoded, 'group');
+  const isRead = method === 'GET' || method === 'HEAD';
+  const { rights } = access;
+  if (rights !== undefined && !rights.group.includes(name) && !(isRead && rights.inspect.length > 0))
+    throw lacksRight(`the right group:${name.slice(0, LIMITS.groupNameBytesMax)}`);
   if (method === 'DELETE') return groups.delete(name).then(() => JSON.stringify({ name }));
-  if (method === 'GET' || method === 'HEAD') return JSON.stringify(await groups.info(name));
+  if (isRead) return JSON.stringify(await groups.info(name));
   const fields = parseObject((await readBody(response.req)) || '{}');
-  if (method === 'PUT') return groups.put(name, fields).then(async () => JSON.stringify(await groups.info(name)));
+  if (method === 'PUT') {
+    if (rights !== undefined) await checkMayPut(groups, access, name, fields);
+    await groups.put(name, fields);
+    return JSON.stringify(await groups.info(name));
+  }
   if (action === 'ack') return groups.ack(name, fields).then(() => '{}');
   const gone = new AbortController();
   if (response.destroyed) gone.abort();
   response.once('close', () => response.writableEnded || gone.abort());
   const { messages, ...others } = await groups.next(name, fields, gone.signal);
   return batchJson(messages, others);
+}
+
+/**
+ * The caller that creates a group chooses what its workers read. So a limited key must either be allowed to read those channels,
+ * or repeat those of the existing group, as every worker does when it starts.
+ */
+async function checkMayPut(groups: GroupDesk, { grants }: Access, name: string, fields: object): Promise<void> {
+  const { names, isLiteral } = settingsFrom(fields).choice;
+  const unreadable = names.find((channel) => !maySubscribe(grants, '', channel));
+  if (unreadable === undefined) return;
+  const existing: Partial<{ match: string; channels: readonly string[] }> = await groups
+    .info(name)
+    .catch((error: HalodError) => (error.code === 'not-found' ? {} : Promise.reject(error)));
+  const itsNames: readonly unknown[] = (isLiteral ? existing.channels : [existing.match]) ?? [];
+  if (itsNames.length === names.length && names.every((channel) => itsNames.includes(channel))) return;
+  const right = `read:${unreadable.slice(0, LIMITS.channelBytesMax)}`;
+  throw lacksRight(`the right ${right}, unless the group was already created with these channels`);
 }

@@ -12,6 +12,7 @@ import { keepWhileAnswering } from '../../http/sockets.js';
 import type { WebSocketDoor } from '../../transports/websocket.js';
 import { callApi } from './api/api.js';
 import { CommandQueue } from './api/command-queue.js';
+import { API_CALLERS } from './api/methods.js';
 import { JSON_CODEC, PROTOBUF_CODEC } from './codecs.js';
 import { CentrifugoConnection } from './connection.js';
 
@@ -21,7 +22,8 @@ const API_PATH = /^\/api(?:\/(\w{1,64}))?$/;
 
 /** As in Centrifugo, calls that a backend sends on one connection without waiting take effect in their order. */
 const lastCalls = new WeakMap<Socket, Promise<void>>();
-const queues = new WeakMap<Socket, CommandQueue>();
+/** A proxy may send the calls of several backends on one connection, so each queue serves only one key. */
+const queues = new WeakMap<Socket, { readonly bearer: string; readonly queue: CommandQueue }>();
 
 const ignore = (): void => undefined;
 
@@ -59,11 +61,12 @@ export const CENTRIFUGO_DOOR: WebSocketDoor = {
     const begin = async () => {
       const credentials = { bearer, token: '', user: '', clientAgeMs: 0 };
       const { access } = await admitRequest(request, credentials, announcedBytes(request), context);
-      context.authenticator.requireApp(access);
+      context.authenticator.checkCaller(access, API_CALLERS);
       const body = await readBody(request);
-      if (!queues.has(socket)) queues.set(socket, new CommandQueue({ access, context, socket }));
+      if (queues.get(socket)?.bearer !== bearer)
+        queues.set(socket, { bearer, queue: new CommandQueue({ access, context, socket }) });
       // in an object, so that the next call does not wait for it
-      return { answer: callApi(method[1] ?? '', body, queues.get(socket)!) };
+      return { answer: callApi(method[1] ?? '', body, queues.get(socket)!.queue) };
     };
     const begun = lastCalls.get(socket)?.then(begin) ?? begin();
     // without its result, which would keep the answer in memory

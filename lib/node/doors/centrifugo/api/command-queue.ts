@@ -4,8 +4,10 @@
  * only that keeps their order. Any other command waits for all before it, and has a round of its own.
  */
 import type { PublishItem } from '../../../../wire/client.js';
+import { HalodError } from '../../../../wire/errors.js';
+import { LIMITS } from '../../../../wire/limits.js';
 import { ERROR } from '../errors.js';
-import { METHODS } from './methods.js';
+import { checkCommand, METHODS } from './methods.js';
 import type { Params } from './params.js';
 import { type Caller, messageOf, publishAll } from './publishing.js';
 import { type ApiReply, failure } from './reply.js';
@@ -43,8 +45,9 @@ export class CommandQueue {
     this.#caller = caller;
   }
 
-  /** `isParallel`: the messages of this call need not keep their order among each other. */
+  /** `isParallel`: the messages of this call need not keep their order among each other. @throws HalodError */
   run(commands: readonly ApiCommand[], isParallel: boolean): Promise<ApiReply[]> {
+    if (this.#caller.access.rights !== undefined) this.#checkLimitedCall(commands);
     return new Promise((resolve) => {
       const replies = new Array<ApiReply>(commands.length);
       const ownChannels = new Set<string>();
@@ -62,6 +65,13 @@ export class CommandQueue {
       }
       if (!this.#isRunning) void this.#runRounds();
     });
+  }
+
+  /** A call with a limited key is refused as a whole, before any of its commands runs. */
+  #checkLimitedCall(commands: readonly ApiCommand[]): void {
+    if (commands.length > LIMITS.batchMessagesMax)
+      throw new HalodError('too-large', `with a limited key, a call has at most ${LIMITS.batchMessagesMax} commands`);
+    for (const { method, params } of commands) checkCommand(method, params, this.#caller.access);
   }
 
   /** `unordered`: the channels whose last message this one need not wait for. */
@@ -111,7 +121,7 @@ export class CommandQueue {
   }
 
   async #call({ method, params }: ApiCommand): Promise<ApiReply> {
-    const run = METHODS.get(method);
+    const run = METHODS.get(method)?.run;
     try {
       return run === undefined ? { error: ERROR.methodNotFound } : { result: await run(params, this.#caller) };
     } catch (error) {

@@ -1,9 +1,12 @@
-/** The methods of the server API, except `batch`, and `publish`, which command-queue.ts handles. Each resolves with its result as JSON. */
+/** The methods of the server API, except `batch`, and who may call them. Each resolves with its result as JSON. */
 
+import { mayPublish, maySubscribe } from '../../../../core/session/grants.js';
 import { HalodError } from '../../../../wire/errors.js';
 import { LIMITS } from '../../../../wire/limits.js';
 import { checkName } from '../../../../wire/names.js';
 import { deleteMessages } from '../../../app/publish.js';
+import type { Access } from '../../../auth/authenticator.js';
+import { API_KEY_ONLY, type Callers, checkRights, lacksRight } from '../../../auth/callers.js';
 import { readPresence, survey } from '../../../core-queries.js';
 import { toJson } from '../publication.js';
 import { keepsHistory, presenceOf, presenceStatsOf, queryHistory } from '../queries.js';
@@ -11,7 +14,12 @@ import { disconnect, unsubscribe } from './connections.js';
 import { notAvailable, type Params } from './params.js';
 import { broadcast, type Caller } from './publishing.js';
 
-type ApiMethod = (params: Params, caller: Caller) => Promise<string> | string;
+interface ApiMethod {
+  /** With `publish` or `read`, the right must also cover the channels of the command. */
+  readonly allow: Callers;
+  /** Absent for `publish`, which command-queue.ts handles. */
+  readonly run?: (params: Params, caller: Caller) => Promise<string> | string;
+}
 
 const LEFT_OUT = [
   ...['subscribe', 'refresh', 'rpc', 'shared_poll_publish'],
@@ -19,26 +27,45 @@ const LEFT_OUT = [
 ];
 
 export const METHODS: ReadonlyMap<string, ApiMethod> = new Map<string, ApiMethod>([
-  ['broadcast', broadcast],
-  ['history', history],
-  ['history_remove', removeHistory],
-  [
-    'presence',
-    async (params, { context }) => toJson({ presence: presenceOf(await readPresence(context, params.channel())) }),
-  ],
-  [
-    'presence_stats',
-    async (params, { context }) => toJson(presenceStatsOf(await readPresence(context, params.channel()))),
-  ],
-  ['disconnect', disconnect],
-  ['unsubscribe', unsubscribe],
-  ['channels', channels],
-  ['info', info],
-  ...LEFT_OUT.map((name) => [name, () => Promise.reject(notAvailable(name))] as const),
+  ['publish', { allow: ['publish'] }],
+  ['broadcast', { allow: ['publish'], run: broadcast }],
+  ['history', { allow: ['read'], run: history }],
+  ['presence', { allow: ['read'], run: presence }],
+  ['presence_stats', { allow: ['read'], run: presenceStats }],
+  ['channels', { allow: ['inspect'], run: channels }],
+  ['info', { allow: ['metrics', 'inspect'], run: info }],
+  ['history_remove', { allow: API_KEY_ONLY, run: removeHistory }],
+  ['disconnect', { allow: API_KEY_ONLY, run: disconnect }],
+  ['unsubscribe', { allow: API_KEY_ONLY, run: unsubscribe }],
+  ...LEFT_OUT.map((name) => [name, { allow: API_KEY_ONLY, run: () => Promise.reject(notAvailable(name)) }] as const),
 ]);
 
+/** Those who may call at least one method. */
+export const API_CALLERS: Callers = [...new Set([...METHODS.values()].flatMap(({ allow }) => allow))];
+
 export function isMethod(name: string): boolean {
-  return name === 'publish' || METHODS.has(name);
+  return METHODS.has(name);
+}
+
+/** @throws HalodError `forbidden` if the command is outside the rights of a limited key */
+export function checkCommand(method: string, params: Params, access: Access): void {
+  const allow = METHODS.get(method)?.allow ?? API_KEY_ONLY;
+  checkRights(access, allow);
+  const [right] = allow;
+  if (right !== 'publish' && right !== 'read') return;
+  const may = right === 'publish' ? mayPublish : maySubscribe;
+  for (const channel of method === 'broadcast' ? params.texts('channels') : [params.text('channel')]) {
+    if (!may(access.grants, '', channel))
+      throw lacksRight(`the right ${right}:${channel.slice(0, LIMITS.channelBytesMax)}`);
+  }
+}
+
+async function presence(params: Params, { context }: Caller): Promise<string> {
+  return toJson({ presence: presenceOf(await readPresence(context, params.channel())) });
+}
+
+async function presenceStats(params: Params, { context }: Caller): Promise<string> {
+  return toJson(presenceStatsOf(await readPresence(context, params.channel())));
 }
 
 async function history(params: Params, { context }: Caller): Promise<string> {

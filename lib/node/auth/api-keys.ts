@@ -1,0 +1,62 @@
+/** Recognises the API keys of a node, and the limited keys that were derived from them. */
+import { createHash, timingSafeEqual } from 'node:crypto';
+import { APP_GRANTS } from '../../core/session/grants.js';
+import { remember } from '../../wire/remember.js';
+import { claimOf, rightsOf, signedKey } from './limited-key.js';
+import type { Principal } from './tokens.js';
+
+/** Without the cache, each request with a limited key would compute its signature several times. */
+const CACHE_MAX = 1_000;
+
+export class ApiKeys {
+  readonly #keys: readonly { readonly text: string; readonly bytes: Buffer; readonly app: Principal }[];
+  readonly #limited = new Map<string, Principal>();
+
+  constructor(keys: readonly string[]) {
+    this.#keys = keys.map((text) => ({
+      text,
+      bytes: Buffer.from(text),
+      app: { user: '', grants: APP_GRANTS, info: '', keyId: idOfSecret('api', text) },
+    }));
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.length === 0;
+  }
+
+  /** The `keyId` of all that these keys identify. */
+  get ids(): string[] {
+    return this.#keys.map(({ app }) => app.keyId);
+  }
+
+  /** undefined unless `bearer` is one of the keys, or was derived from one. */
+  identify(bearer: string): Principal | undefined {
+    if (bearer === '' || this.isEmpty) return undefined;
+    const given = Buffer.from(bearer);
+    const app = this.#keys.find(({ bytes }) => isSame(given, bytes))?.app;
+    return app ?? this.#limited.get(bearer) ?? this.#verify(bearer, given);
+  }
+
+  #verify(bearer: string, given: Buffer): Principal | undefined {
+    const claim = claimOf(bearer);
+    if (claim === undefined) return undefined;
+    const signer = this.#keys.find(({ text }) => isSame(given, Buffer.from(signedKey(text, claim))));
+    if (signer === undefined) return undefined;
+    const rights = rightsOf(claim);
+    const grants = { ...APP_GRANTS, subscribe: rights.read, publish: rights.publish };
+    const principal = { ...signer.app, grants, rights, sockets: [] };
+    remember(this.#limited, bearer, principal, CACHE_MAX);
+    return principal;
+  }
+}
+
+/** Names a secret in memory, so that the connections that depend on it can be found when it is removed. */
+export function idOfSecret(kind: 'api' | 'token', secret: string): string {
+  return `${kind} ${createHash('sha256').update(secret).digest('base64url')}`;
+}
+
+/** Takes as long whatever the key's content and length are. */
+function isSame(given: Buffer, key: Buffer): boolean {
+  const hasSameLength = given.length === key.length;
+  return timingSafeEqual(given, hasSameLength ? key : given) && hasSameLength;
+}

@@ -1,0 +1,27 @@
+/** The words in which routes say who may call them. */
+import { HalodError } from '../../wire/errors.js';
+import type { RightKind } from './limited-key.js';
+import type { Principal } from './tokens.js';
+
+/**
+ * Who may make a call, besides an app with the API key. `client`: any client that the node admits. `token`: a client, if the node
+ * requires tokens. The others: a limited key that has a right of this kind. The handler checks the channel or the group.
+ */
+export type Callers = readonly ('client' | 'token' | RightKind)[];
+
+export const API_KEY_ONLY: Callers = [];
+
+/** Who may keep a connection open, at any door. A worker does, because it is a publisher too. */
+export const CONNECTING: Callers = ['client', 'publish', 'read', 'group'];
+
+/** Does nothing unless the caller has a limited key. @throws HalodError `forbidden` */
+export function checkRights({ rights }: Pick<Principal, 'rights'>, callers: Callers): void {
+  if (rights === undefined) return;
+  const kinds = callers.filter((kind) => kind !== 'client' && kind !== 'token');
+  if (kinds.some((kind) => rights[kind].length > 0)) return;
+  throw lacksRight(kinds.length === 0 ? 'the API key itself' : `the right ${kinds.join(' or ')}`);
+}
+
+export function lacksRight(needed: string): HalodError {
+  return new HalodError('forbidden', `this key does not allow the call, which needs ${needed}`);
+}

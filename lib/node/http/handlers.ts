@@ -1,0 +1,246 @@
+/** Answers the HTTP calls. A handler runs only for the callers that routes.ts allows, and throws a HalodError to refuse. */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { historyAnswer } from '../../core/history/history-answer.js';
+import { presenceCost, rateError } from '../../core/session/request-costs.js';
+import { historyPlace } from '../../wire/after.js';
+import { HistoryMessage, historyJson } from '../../wire/codec-client.js';
+import { plainError } from '../../wire/error-meanings.js';
+import { HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
+import { deleteMessages } from '../app/publish.js';
+import type { Access } from '../auth/authenticator.js';
+import { readHistory, readPresence, readState } from '../core-queries.js';
+import { allowReading, checkMayRead } from '../gate/requests.js';
+import { outlastsRefusals } from '../gate/stale.js';
+import { Inspector } from '../inspection/inspector.js';
+import { areInDebt, type Quota } from '../limits/quota.js';
+import type { NodeContext } from '../node-context.js';
+import type { SocketGateway } from '../sockets/gateway.js';
+import { sendBackup } from './backup.js';
+import { callGroups } from './group-calls.js';
+import { describeNode, describeUser } from './hello.js';
+import type { InspectionCall } from './inspection-calls.js';
+import type { Metrics } from './metrics.js';
+import { openApiOf } from './openapi.js';
+import { servePattern } from './patterns.js';
+import { publish as publishBody } from './publish.js';
+import { afterFrom, channelFrom, channelsFrom, deletionFrom, readBody, type Target, wholeNumber } from './request.js';
+import { noSuchSocket, sendJson } from './respond.js';
+import type { RevocationCall } from './revocation-calls.js';
+import type { SocketKeeper } from './sockets.js';
+import { stateJson } from './state.js';
+import { longPoll, type Reader, subscribe } from './subscribe.js';
+import { parseSubscriptions } from './subscriptions.js';
+
+/** What belongs to the port at which a call has arrived. */
+export interface PortParts {
+  readonly keeper: SocketKeeper;
+  readonly metrics: Metrics;
+  readonly sockets: SocketGateway | null;
+}
+
+/** A call whose caller has not been identified. */
+export interface OpenCall {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly target: Target;
+  /**
+   * What follows the path of the route, still percent-encoded: a channel and, to delete one message, its id. Null for a route that
+   * takes no channel in its path.
+   */
+  readonly rest: string | null;
+  readonly arrivedAt: number;
+  readonly port: PortParts;
+}
+
+export interface Call extends OpenCall {
+  readonly access: Access;
+  /** What to charge for the call. Empty for apps. */
+  readonly quotas: readonly Quota[];
+}
+
+export type Handler<Given = Call> = (call: Given, context: NodeContext) => void | Promise<void>;
+
+export async function publish(call: Call, context: NodeContext): Promise<void> {
+  const { request, response, access } = call;
+  if ((call.target.query.get('author') ?? access.user) !== access.user)
+    throw new HalodError('unauthorized', 'the request has the login of another user than its author');
+  // refuse a client that may publish nowhere before its body is read, unless the app decides about each channel
+  if (access.grants.publish.length === 0 && access.grants.decisions === undefined) {
+    // `forbidden` if another token or a login could allow it
+    const dependsOnUser = context.authenticator.requiresTokens || context.gate.authenticates;
+    const why = access.user === '' ? 'it is anonymous' : 'its token allows that for no channel';
+    if (dependsOnUser) throw new HalodError('forbidden', `this client may not publish: ${why}`);
+    throw new HalodError('unauthorized', 'publishing needs the API key');
+  }
+  const body = await readBody(request, call.quotas);
+  if (outlastsRefusals(call.arrivedAt, context)) throw plainError('copies');
+  publishBody(body, access, call.quotas, response, context);
+}
+
+export async function stream(call: Call, context: NodeContext): Promise<void> {
+  if (call.target.query.has('match')) return pattern('subscribe', call, context);
+  subscribe(await readerOf(call, context), context);
+}
+
+export async function poll(call: Call, context: NodeContext): Promise<void> {
+  if (call.target.query.has('match')) return pattern('poll', call, context);
+  const json = await longPoll(await readerOf(call, context), context);
+  if (json !== null) answer(call, () => json);
+}
+
+export function helloNode({ response }: OpenCall, context: NodeContext): void {
+  describeNode(response, context);
+}
+
+export function helloUser(call: Call, context: NodeContext): void {
+  answer(call, () => describeUser(call.request, call.access, context));
+}
+
+export async function history(call: Call, context: NodeContext): Promise<void> {
+  const { query } = call.target;
+  if (query.has('match')) return pattern('history', call, context);
+  const channel = await readableChannelOf(call, context);
+  const limit = wholeNumber(query, 'limit', LIMITS.historyMessagesMax) ?? LIMITS.historyMessagesDefault;
+  if (limit === 0) throw new HalodError('bad-request', 'limit must be a whole number from 1');
+  const place = historyPlace({ after: afterFrom(query), before: query.get('before') ?? undefined });
+  const result = await readHistory(context, channel, place, limit, call.quotas);
+  // check again, because the client may have been kicked meanwhile
+  checkMayRead(call.access, channel, context);
+  sendJson(call.response, 200, historyJson(historyAnswer(result, (entry) => new HistoryMessage(entry))));
+}
+
+export async function state(call: Call, context: NodeContext): Promise<void> {
+  if (call.target.query.has('match')) return pattern('state', call, context);
+  const channel = await readableChannelOf(call, context);
+  const json = await stateJson(await readState(context, channel, call.quotas));
+  // check again, because the client may have been kicked meanwhile
+  checkMayRead(call.access, channel, context);
+  sendJson(call.response, 200, json);
+}
+
+/** Deletes the message whose id follows the channel, or the whole history. */
+export async function remove(call: Call, context: NodeContext): Promise<void> {
+  const { channel, id } = deletionFrom(call.rest, call.target.query);
+  // a body such as {"id":"a"} would be ignored, and the whole history deleted
+  const { headers } = call.request;
+  const hasBody = Number(headers['content-length']) > 0 || headers['transfer-encoding'] !== undefined;
+  if (hasBody && !/^\s*(?:\{\s*\}|null)?\s*$/.test(await readBody(call.request)))
+    throw new HalodError('bad-request', 'DELETE takes no body; name the message in the URL');
+  const { copies } = await deleteMessages(context, channel, id, call.request.socket);
+  answer(call, () => JSON.stringify({ channel, id, copies }));
+}
+
+export async function presence(call: Call, context: NodeContext): Promise<void> {
+  const found = await readPresence(context, await readableChannelOf(call, context));
+  answer(call, () => JSON.stringify(found));
+  for (const quota of call.quotas) quota.spend(presenceCost(found), 0);
+}
+
+export function locate(call: Call, { core }: NodeContext): void {
+  answer(call, () => JSON.stringify(core.locate(channelFrom(call.rest, call.target.query))));
+}
+
+/** A client that the app identifies by a cookie does not know its user name, but needs it for its channel `@user`. */
+export function user(call: Call): void {
+  answer(call, () => JSON.stringify({ user: call.access.user }));
+}
+
+export function cluster(call: Call, { core }: NodeContext): void {
+  answer(call, () => JSON.stringify(core.cluster()));
+}
+
+export async function sources({ response }: Call, context: NodeContext): Promise<void> {
+  sendJson(response, 200, JSON.stringify({ sources: (await context.sources?.list()) ?? [] }));
+}
+
+export function inspecting(ask: InspectionCall): Handler {
+  return async ({ response, target, rest }, context) =>
+    sendJson(response, 200, JSON.stringify(await ask(new Inspector(context), target.query, rest)));
+}
+
+export async function group({ response, rest, access }: Call, { groups }: NodeContext): Promise<void> {
+  sendJson(response, 200, await callGroups(groups, access, rest, response));
+}
+
+export async function backup({ response }: Call, context: NodeContext): Promise<void> {
+  await sendBackup(response, context);
+}
+
+export function drain({ request, response }: Call, context: NodeContext): void {
+  const json = JSON.stringify({ draining: true, id: context.core.id });
+  if (request.headers['halod-wait'] === undefined) {
+    sendJson(response, 202, json);
+    return context.drainAndStop();
+  }
+  // the caller gets the same JSON now, but the end of the answer only when a new process could take the place of this one
+  request.socket.setTimeout(0);
+  response.writeHead(202, { 'content-type': 'application/json', 'x-accel-buffering': 'no' }).write(`${json}\n`);
+  context.drainAndStop(() => response.end());
+}
+
+export function revoking(act: RevocationCall): Handler {
+  return async ({ request, response }, { revoker }) =>
+    sendJson(response, 200, JSON.stringify(await act(await readBody(request), revoker)));
+}
+
+export function needsUpgrade({ target }: OpenCall): never {
+  throw new HalodError('bad-request', `${target.path.slice(0, 200)} is for WebSockets`);
+}
+
+export function socketPacket({ request, response, target, rest, port }: OpenCall): void | Promise<void> {
+  if (port.sockets === null) throw noSuchSocket(rest!);
+  return port.sockets.onRequest({ request, name: rest!, query: target.query }, response);
+}
+
+export function openApi({ response }: OpenCall, { url }: NodeContext): void {
+  sendJson(response, 200, JSON.stringify(openApiOf(url)));
+}
+
+export function live({ response }: OpenCall): void {
+  sendJson(response, 200, '{"live":true}');
+}
+
+export function ready({ response }: OpenCall, { core }: NodeContext): void {
+  if (core.state === 'serving') return sendJson(response, 200, '{"ready":true}');
+  throw plainError(core.state === 'draining' || core.state === 'left' ? 'draining' : 'starting');
+}
+
+export async function metrics({ response, port }: Call): Promise<void> {
+  const { text, type } = await port.metrics.render();
+  response.writeHead(200, { 'content-type': type, 'cache-control': 'no-store' });
+  response.end(text);
+}
+
+/**
+ * A request of a few bytes may ask for megabytes, so the answer counts towards the limits too. It is only created if the
+ * caller is still within them, because hundreds of requests may have been accepted before the first was answered.
+ */
+function answer({ response, quotas }: Call, makeJson: () => string): void {
+  if (areInDebt(quotas)) throw rateError();
+  const json = makeJson();
+  for (const quota of quotas) quota.spend(0, json.length);
+  sendJson(response, 200, json);
+}
+
+/** Reads which channels a stream or poll is for, and asks the app about them. */
+async function readerOf(call: Call, context: NodeContext): Promise<Reader> {
+  const { request, response, target, access, quotas } = call;
+  const body = request.method === 'POST' ? parseSubscriptions(await readBody(request, quotas), context) : undefined;
+  const channels = body === undefined ? channelsFrom(target.query) : [...body.starts.keys()];
+  // a long list of channels costs as much as the requests that would be needed to name them all in URLs
+  for (const quota of quotas) quota.spend(Math.floor(Math.max(0, channels.length - 1) / LIMITS.channelsPerStream), 0);
+  await allowReading(access, channels, context);
+  return { request, response, target, access, channels, body, keeper: call.port.keeper };
+}
+
+function pattern(kind: Parameters<typeof servePattern>[0], call: Call, context: NodeContext): Promise<void> {
+  return servePattern(kind, { ...call, keeper: call.port.keeper }, context);
+}
+
+/** Returns the channel of the call. @throws HalodError `forbidden` if the caller may not read it */
+async function readableChannelOf({ rest, target, access }: Call, context: NodeContext): Promise<string> {
+  const channel = channelFrom(rest, target.query);
+  await allowReading(access, [channel], context);
+  return channel;
+}

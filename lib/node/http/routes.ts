@@ -1,0 +1,77 @@
+/** For each HTTP call of calls.ts: who may make it, and its handler. The router checks the caller before it runs the handler. */
+import { API_KEY_ONLY, type Callers, CONNECTING } from '../auth/callers.js';
+import type { CallName } from './calls.js';
+import * as handlers from './handlers.js';
+import { INSPECTION_CALLS } from './inspection-calls.js';
+import { disconnect, kick, refresh, revoke } from './revocation-calls.js';
+
+/** `anyone` needs no credential. With `socket-rights`, the rules of sockets/rights.ts decide, as for a socket's WebSocket. */
+interface OpenRoute {
+  readonly allow: 'anyone' | 'socket-rights';
+  readonly handle: handlers.Handler<handlers.OpenCall>;
+}
+
+export type Route = OpenRoute | { readonly allow: Callers; readonly handle: handlers.Handler };
+
+export function isOpen(route: Route): route is OpenRoute {
+  return typeof route.allow === 'string';
+}
+
+const READERS: Callers = ['client', 'read'];
+
+export const ROUTES = {
+  publish: { allow: ['client', 'publish'], handle: handlers.publish },
+  subscribe: { allow: READERS, handle: handlers.stream },
+  subscribeByBody: { allow: READERS, handle: handlers.stream },
+  poll: { allow: READERS, handle: handlers.poll },
+  pollByBody: { allow: READERS, handle: handlers.poll },
+  history: { allow: READERS, handle: handlers.history },
+  historyByQuery: { allow: READERS, handle: handlers.history },
+  state: { allow: READERS, handle: handlers.state },
+  stateByQuery: { allow: READERS, handle: handlers.state },
+  presence: { allow: READERS, handle: handlers.presence },
+  presenceByQuery: { allow: READERS, handle: handlers.presence },
+  user: { allow: CONNECTING, handle: handlers.user },
+  socket: { allow: 'anyone', handle: handlers.needsUpgrade },
+  socketPacket: { allow: 'socket-rights', handle: handlers.socketPacket },
+
+  groups: { allow: ['inspect'], handle: handlers.group },
+  groupInfo: { allow: ['inspect', 'group'], handle: handlers.group },
+  putGroup: { allow: ['group'], handle: handlers.group },
+  nextOfGroup: { allow: ['group'], handle: handlers.group },
+  ackOfGroup: { allow: ['group'], handle: handlers.group },
+  deleteGroup: { allow: API_KEY_ONLY, handle: handlers.group },
+
+  // publishers and workers read the table to send straight to the owners
+  cluster: { allow: ['token', 'metrics', 'inspect', 'publish', 'group'], handle: handlers.cluster },
+  locate: { allow: ['client', 'metrics', 'inspect'], handle: handlers.locate },
+  locateByQuery: { allow: ['client', 'metrics', 'inspect'], handle: handlers.locate },
+  sources: { allow: ['metrics', 'inspect'], handle: handlers.sources },
+  metrics: { allow: ['metrics'], handle: handlers.metrics },
+  channels: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.channels) },
+  channelInfo: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.channelInfo) },
+  users: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.users) },
+  userInfo: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.userInfo) },
+  why: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.why) },
+  trends: { allow: ['inspect'], handle: handlers.inspecting(INSPECTION_CALLS.trends) },
+
+  deleteHistory: { allow: API_KEY_ONLY, handle: handlers.remove },
+  deleteMessage: { allow: API_KEY_ONLY, handle: handlers.remove },
+  deleteByQuery: { allow: API_KEY_ONLY, handle: handlers.remove },
+  backup: { allow: API_KEY_ONLY, handle: handlers.backup },
+  drain: { allow: API_KEY_ONLY, handle: handlers.drain },
+  disconnect: { allow: API_KEY_ONLY, handle: handlers.revoking(disconnect) },
+  kick: { allow: API_KEY_ONLY, handle: handlers.revoking(kick) },
+  revoke: { allow: API_KEY_ONLY, handle: handlers.revoking(revoke) },
+  refresh: { allow: API_KEY_ONLY, handle: handlers.revoking(refresh) },
+
+  openapi: { allow: 'anyone', handle: handlers.openApi },
+  live: { allow: 'anyone', handle: handlers.live },
+  ready: { allow: 'anyone', handle: handlers.ready },
+} as const satisfies Record<CallName, Route>;
+
+/** By the value of `?hello=`, which turns a stream or a poll into one of the questions of hello.ts. */
+export const HELLO_ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
+  ['node', { allow: 'anyone', handle: handlers.helloNode }],
+  ['user', { allow: CONNECTING, handle: handlers.helloUser }],
+]);
