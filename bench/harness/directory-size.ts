@@ -1,0 +1,10 @@
+/** The size of a directory in which a running process creates and deletes files. */
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+/** 0 if there is no such directory. */
+export function directoryBytes(directory: string): number {
+  if (!existsSync(directory)) return 0;
+  const sizes = readdirSync(directory).map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size);
+  return sizes.reduce((total: number, size) => total + (size ?? 0), 0);
+}
