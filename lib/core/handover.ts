@@ -179,14 +179,16 @@ export class Handover {
     let [slotsLeft, entriesLeft, oldestMs] = [0, 0, 0];
     // the last node has no successor. If successors exist but have failed, the entries count as unconfirmed
     const isLastNode = !next?.members.some(({ id }) => id !== this.#copies.self.id);
+    const zones = new Map(next?.members.map(({ id, zone }) => [id, zone]));
     for (const slot of isLastNode ? [] : this.#store.slots) {
       const holders = next!.holdersOf(slot.number).filter((id) => id !== this.#copies.self.id);
       const peers = holders.map((id) => this.#copies.peer(id));
+      const elsewhere = new Set(holders.filter((id) => zones.get(id) !== zones.get(holders[0]!)));
       let left = 0;
       for (const log of slot.logs) {
         // if retention has removed all entries and no keys remain, none has to be confirmed
         const isEmpty = log.count === 0 && !this.#store.keys.keepsIn(slot.number);
-        const confirmed = isEmpty ? log.end : this.#confirmedBy(log, peers);
+        const confirmed = isEmpty ? log.end : this.#confirmedBy(log, peers, elsewhere);
         if (confirmed >= log.end) continue;
         left += log.end - confirmed;
         const address = log.recentAddress(confirmed + 1);
@@ -201,12 +203,16 @@ export class Handover {
     this.#unconfirmed = { slotsLeft, entriesLeft, oldestMs, countedAt };
   }
 
-  /** Up to which entry `acks` of these peers (or all, if there are fewer) hold the log, among them `peers[0]`, the next owner. */
-  #confirmedBy(log: SlotLog, peers: readonly Peer[]): number {
+  /**
+   * Up to which entry `acks` of these peers (or all, if there are fewer) hold the log. Among them must be `peers[0]`, the next owner,
+   * and one of those in other zones than the next owner (`elsewhere`), if there are any.
+   */
+  #confirmedBy(log: SlotLog, peers: readonly Peer[], elsewhere: ReadonlySet<NodeId>): number {
     if (peers.length === 0) return 0;
     const matches = peers.map((peer) => (peer.seemsAlive ? log.progressOf(peer).match : 0));
     const needed = Math.min(this.#store.options.acks, peers.length);
-    return Math.min(log.end, matches[0]!, [...matches].sort((a, b) => b - a)[needed - 1]!);
+    const inTwoZones = needed > 1 && elsewhere.size > 0 ? log.heldByOneOf(elsewhere) : log.end;
+    return Math.min(inTwoZones, matches[0]!, [...matches].sort((a, b) => b - a)[needed - 1]!);
   }
 
   /** The age of the entry at this address in memory; 0 if it was removed meanwhile. */

@@ -105,6 +105,7 @@ export class TestCluster {
       channels?: Partial<ChannelsOptions>;
       slots?: number;
       weight?: number;
+      zone?: string;
       release?: string;
       sessionsPerSecond?: number;
       clientsMax?: number;
@@ -127,7 +128,7 @@ export class TestCluster {
           generation: Math.ceil(this.now),
           url,
           weight: options.weight ?? 1,
-          zone: '',
+          zone: options.zone ?? '',
           version: options.release ?? '0',
           seeds: (options.seeds ?? []).map((i) => this.nodes[i]!.url),
           timing: TIMINGS.local,

@@ -297,6 +297,7 @@ export class Channels {
     this.#journal?.tick(now);
     if (now >= this.#timeoutCheckAt) {
       this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
+      if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
       this.#delivery.expire(now);
       this.#delivery.hedge(now);
     }
