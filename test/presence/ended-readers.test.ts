@@ -3,10 +3,12 @@ import { ENDED_READERS_MAX, EndedReaders } from '../../lib/core/presence/ended-r
 
 test('ended readers are capped, and taking or expiring them frees capacity', (t) => {
   const ended = new EndedReaders();
+  // one user may take three quarters, and each channel counts too
+  const ofOneUser = (ENDED_READERS_MAX * 3) / 4 / 2;
   const leaveAll = (now: number) => {
     for (let i = 0; i < ENDED_READERS_MAX; i++)
       ended.add(`room${i}`, { user: 'ann', info: '', state: '', stateAt: 0 }, now);
-    t.is(ended.size, ENDED_READERS_MAX / 2);
+    t.is(ended.size, ofOneUser);
   };
   leaveAll(0);
   t.is(ended.take('room0', 0).length, 1);
@@ -14,5 +16,5 @@ test('ended readers are capped, and taking or expiring them frees capacity', (t)
   t.is(ended.size, 0);
   leaveAll(10_000);
   ended.delete('room0', 'ann');
-  t.is(ended.size, ENDED_READERS_MAX / 2 - 1);
+  t.is(ended.size, ofOneUser - 1);
 });

@@ -23,6 +23,10 @@ export class FairShares {
     return this.#max * OPEN_SHARE;
   }
 
+  get used(): number {
+    return this.#used;
+  }
+
   heldBy(user: string): number {
     return this.#byUser.get(user) ?? 0;
   }

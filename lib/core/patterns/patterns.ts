@@ -26,7 +26,7 @@ export class Patterns {
     this.#requests = requests;
     this.#notes = new PatternNotes(parts, requests);
     this.sources = new PatternSources(parts, requests, this.#notes);
-    this.reads = new PatternReads(parts, requests);
+    this.reads = new PatternReads(parts, requests, this.sources);
     this.questions = new PatternQuestions(parts, requests);
     this.#groups = new Groups(parts, requests, this.reads);
     this.groupCalls = new GroupCalls(parts, requests, this.reads, this.questions);

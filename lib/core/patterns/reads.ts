@@ -5,15 +5,18 @@
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { type ErrorBody, HalodError } from '../../wire/errors.js';
+import { LIMITS } from '../../wire/limits.js';
 import type { PatternItem } from '../../wire/pattern-items.js';
 import { comparePlaces, formatPlace, type PatternPlace, parsePlace, placeAfter } from '../../wire/pattern-position.js';
 import type { ChannelChoice } from '../../wire/patterns.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
 import type { ResultCallback } from '../api.js';
 import type { ClusterClock } from '../clock.js';
+import { FairShares } from '../memory/fair-shares.js';
 import { COST } from '../slices.js';
 import { ASK_AGAIN, NO_ANSWER, type PatternRequests, RETRY_MS, type RequestParts } from './requests.js';
 import { Selection } from './selection.js';
+import type { PatternSources } from './sources.js';
 import { PatternStream } from './stream.js';
 
 /** Further readers of a pattern wait until one of these streams reaches their position, or is no longer used. */
@@ -28,6 +31,10 @@ const ROUNDS = { readers: 4, burst: 4, everyMs: RETRY_MS } as const;
 /** A position further in the future than this cannot come from this cluster. */
 const CLOCKS_DIFFER_MS = 60_000;
 const START = placeAfter(1);
+const SHARE_USED = new HalodError(
+  'too-many',
+  'the cluster reads nearly as many patterns as it can, and this user may add no more',
+).toBody();
 
 export interface PatternQuery {
   readonly choice: ChannelChoice;
@@ -38,6 +45,8 @@ export interface PatternQuery {
   readonly waitMs: number;
   /** Other readers are not likely to want the same items, so none are kept for them. */
   readonly isAlone?: boolean;
+  /** A stream that is opened for this read counts for this user. Absent for the app. */
+  readonly user?: string;
 }
 
 export interface PatternPage {
@@ -58,6 +67,7 @@ interface Read {
   readonly isNow: boolean;
   readonly isStart: boolean;
   readonly isAlone: boolean;
+  readonly user: string;
   /** The number of the last stream that was opened before it came. */
   lastStreamId: number;
   readonly limit: number;
@@ -73,6 +83,7 @@ interface Served {
   readonly stream: PatternStream;
   readonly readers: Readers;
   readonly reads: Set<Read>;
+  readonly openedBy: string;
   usedAt: number;
   /** It has had a read that is not `isAlone`. */
   isShared: boolean;
@@ -94,6 +105,8 @@ interface Readers {
 export class PatternReads {
   readonly #parts: ReadParts;
   readonly #requests: PatternRequests;
+  readonly #sources: Pick<PatternSources, 'streamCount'>;
+  readonly #shares = new FairShares(LIMITS.patternStreamsMax);
   /** By the key of their selection. */
   readonly #readers = new Map<string, Readers>();
   /** By the number of their stream. */
@@ -106,7 +119,8 @@ export class PatternReads {
   readonly #checks = new Map<number, Set<Readers>>();
   #checkAt = Number.POSITIVE_INFINITY;
 
-  constructor(parts: ReadParts, requests: PatternRequests) {
+  constructor(parts: ReadParts, requests: PatternRequests, sources: Pick<PatternSources, 'streamCount'>) {
+    this.#sources = sources;
     this.#parts = parts;
     this.#requests = requests;
     this.#serveDue = parts.slices.job(() => this.#serveAll());
@@ -114,7 +128,7 @@ export class PatternReads {
 
   /** Returns a function that withdraws the read. @throws HalodError `bad-position` */
   read(
-    { choice, after, limit, waitMs, isAlone = false }: PatternQuery,
+    { choice, after, limit, waitMs, isAlone = false, user = '' }: PatternQuery,
     answer: ResultCallback<PatternPage>,
   ): () => void {
     const { now } = this.#parts.slices;
@@ -132,6 +146,7 @@ export class PatternReads {
       isNow: place === null,
       isStart: place === START,
       isAlone,
+      user,
       lastStreamId: this.#lastStreamId,
       limit,
       waitsUntil,
@@ -209,11 +224,22 @@ export class PatternReads {
     // a stream that has just begun may reach the others with its first round
     const isOpening = streams.some(({ stream, reads }) => stream.roundsDone === 0 && reads.size > 0);
     if (parked.size === 0 || isOpening || !this.#makeRoom(readers)) return;
+    this.#refuseHeavyUsers(parked);
+    if (parked.size === 0) return;
     const first = [...parked].reduce((a, b) => (isEarlier(b.after, a.after) ? b : a));
-    place(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after)));
+    place(first, this.#open(readers, first.after === null ? 0 : stampBefore(first.after), first.user));
   }
 
-  #open(readers: Readers, after: number): Served {
+  /** Owners do not know the users, so the reader's node decides who may open a stream. The app is only limited by the owners. */
+  #refuseHeavyUsers(parked: Set<Read>): void {
+    const streams = Math.max(this.#served.size, this.#sources.streamCount);
+    for (const read of [...parked]) {
+      if (read.user === '' || this.#shares.admits(read.user, 1, streams)) continue;
+      if (parked.delete(read)) read.answer({ ok: false, error: SHARE_USED });
+    }
+  }
+
+  #open(readers: Readers, after: number, openedBy: string): Served {
     const { placement, clock, slices } = this.#parts;
     const stream = new PatternStream(this.#requests, {
       id: ++this.#lastStreamId,
@@ -228,6 +254,7 @@ export class PatternReads {
       stream,
       readers,
       reads: new Set(),
+      openedBy,
       usedAt: slices.now,
       isShared: false,
       pacedUntil: null,
@@ -235,6 +262,7 @@ export class PatternReads {
     };
     readers.served.add(served);
     this.#served.set(stream.id, served);
+    this.#shares.add(openedBy, 1);
     return served;
   }
 
@@ -253,7 +281,7 @@ export class PatternReads {
     const { stream, readers, reads } = served;
     stream.close();
     readers.served.delete(served);
-    this.#served.delete(stream.id);
+    if (this.#served.delete(stream.id)) this.#shares.add(served.openedBy, -1);
     for (const read of reads) {
       if (read.isNow) read.after = null;
       read.lastStreamId = this.#lastStreamId;

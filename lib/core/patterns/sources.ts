@@ -103,6 +103,11 @@ export class PatternSources {
 
   // streams
 
+  /** Every stream is open at all owners, so this is their number in the cluster. */
+  get streamCount(): number {
+    return this.#streams.size;
+  }
+
   onPull(from: NodeId, request: PatternMessageOf<'pattern-pull'>): void {
     const { req, stream: id, iteration, opening } = request;
     if (iteration !== this.#parts.placement.table.iteration) return this.#requests.refuse(from, req);

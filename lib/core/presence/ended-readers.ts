@@ -3,9 +3,11 @@
  * must be reported all the same.
  */
 
+import { ANONYMOUS } from '../../wire/entry.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { PresentUser } from '../../wire/presence.js';
 import { TIMEOUTS } from '../../wire/timeouts.js';
+import { FairShares } from '../memory/fair-shares.js';
 import { COST } from '../slices.js';
 import { entriesOf, visitInSteps } from '../visit-in-steps.js';
 
@@ -20,7 +22,8 @@ export interface EndedReader {
 export class EndedReaders {
   /** By channel, then by user, earliest first. Anonymous readers count as one, which keeps the channel occupied. */
   readonly #channels = new Map<string, Map<string, EndedReader>>();
-  #userCount = 0;
+  /** Each reader counts for its user. */
+  readonly #shares = new FairShares(ENDED_READERS_MAX);
 
   get size(): number {
     return this.#channels.size;
@@ -28,19 +31,19 @@ export class EndedReaders {
 
   add(channel: string, member: PresentUser, now: number): void {
     this.delete(channel, member.user);
-    if (this.#userCount + this.size >= ENDED_READERS_MAX) return;
+    if (!this.#shares.admits(member.user || ANONYMOUS, 1, this.#shares.used + this.size)) return;
     const users = this.#channels.get(channel) ?? new Map<string, EndedReader>();
     this.#channels.set(channel, users);
     // a room with more users is not listed anyway
     if (users.size >= LIMITS.presenceListedMax) return;
     users.set(member.user, { member, goneAt: now + TIMEOUTS.goneMs });
-    this.#userCount++;
+    this.#shares.add(member.user || ANONYMOUS, 1);
   }
 
   delete(channel: string, user: string): void {
     const users = this.#channels.get(channel);
     if (!users?.delete(user)) return;
-    this.#userCount--;
+    this.#shares.add(user || ANONYMOUS, -1);
     if (users.size === 0) this.#channels.delete(channel);
   }
 
@@ -52,8 +55,7 @@ export class EndedReaders {
   /** Like `of`, but also forgets them. */
   take(channel: string, now: number): EndedReader[] {
     const ended = this.of(channel, now);
-    this.#userCount -= this.#channels.get(channel)?.size ?? 0;
-    this.#channels.delete(channel);
+    for (const user of this.#channels.get(channel)?.keys() ?? []) this.delete(channel, user);
     return ended;
   }
 

@@ -48,12 +48,17 @@ function isOwn(user: string, channel: string): boolean {
   return user !== '' && channel === `@${user}`;
 }
 
+/** For whom a client's use of a shared store counts: '' for the app itself. All anonymous clients count as one user. */
+export function accountOf(user: string, grants: Grants): string {
+  return user === '' && !grants.isApp ? ANONYMOUS : user;
+}
+
 /**
  * The sender of a message: the user of the connection, or the one that an app names; '' for the app itself.
  * @throws HalodError `forbidden`, `bad-request`
  */
 export function senderOf({ as }: PublishItem, user: string, grants: Grants): string {
-  if (as === undefined) return user === '' && !grants.isApp ? ANONYMOUS : user;
+  if (as === undefined) return accountOf(user, grants);
   if (!grants.isApp)
     throw new HalodError('forbidden', 'only an app, with the API key, may publish on behalf of a user');
   return checkUser(as);

@@ -5,6 +5,7 @@
  */
 
 import type { CommitWatcher } from '../../core/channel/ports.js';
+import { FairShares } from '../../core/memory/fair-shares.js';
 import type { WireMessage } from '../../wire/client.js';
 import { entryJson, wireMessageOf } from '../../wire/codec-client.js';
 import { type Entry, idToDelete } from '../../wire/entry.js';
@@ -16,30 +17,35 @@ interface Awaited {
   readonly message: WireMessage;
   /** For `--events-url`, with all digits of long numbers. */
   readonly json: string;
+  readonly sender: string;
   readonly dueAt: number;
 }
+
+type Post = (user: string, json: string, sender: string) => void;
 
 const RECEIPTS_CHANNEL = '#unreached';
 /** This many receipts of the greatest length fit into the data of one message. */
 const RECEIPTS_PER_MESSAGE = 40;
 const TICK_MS = 200;
-/** If the JSON of the awaited messages is longer than this, the oldest are reported early. */
+/** The JSON of the awaited messages. A message for whose sender there is no room is reported without waiting for a receipt. */
 const AWAITED_CHARS_MAX = 32 * 1024 * 1024;
 
 export class Unreached implements CommitWatcher {
   readonly #node: AppCalls;
   readonly #context: () => NodeContext;
-  readonly #post: ((user: string, json: string) => void) | undefined;
+  readonly #post: Post | undefined;
   /** By `nameOf`, the oldest first. */
   readonly #awaited = new Map<string, Awaited>();
-  #chars = 0;
+  readonly #chars = new FairShares(AWAITED_CHARS_MAX);
+  /** The names of the awaited messages that are reported at the next tick. */
+  readonly #early = new Set<string>();
   /** Receipts to send, by the id of the owner. */
   readonly #receipts = new Map<string, string[]>();
   #timer: NodeJS.Timeout | null = null;
   #isWanted = false;
 
   /** `post` sends a message to `--events-url`. */
-  constructor(node: AppCalls, context: () => NodeContext, post?: (user: string, json: string) => void) {
+  constructor(node: AppCalls, context: () => NodeContext, post?: Post) {
     this.#node = node;
     this.#context = context;
     this.#post = post;
@@ -75,8 +81,9 @@ export class Unreached implements CommitWatcher {
     // bytes are copied, because they are a view of the node's history
     const data = typeof entry.data === 'string' ? entry.data : new Uint8Array(entry.data);
     const dueAt = this.#context().now() + TIMEOUTS.unreachedAfterMs;
-    this.#awaited.set(nameOf(entry), { message: wireMessageOf({ ...entry, data }), json, dueAt });
-    this.#chars += json.length;
+    this.#awaited.set(nameOf(entry), { message: wireMessageOf({ ...entry, data }), json, sender: entry.user, dueAt });
+    if (!this.#chars.admits(entry.user, json.length)) this.#early.add(nameOf(entry));
+    this.#chars.add(entry.user, json.length);
     this.#tickSoon();
   }
 
@@ -99,7 +106,9 @@ export class Unreached implements CommitWatcher {
   }
 
   #delete(name: string): boolean {
-    this.#chars -= this.#awaited.get(name)?.json.length ?? 0;
+    const awaited = this.#awaited.get(name);
+    if (awaited !== undefined) this.#chars.add(awaited.sender, -awaited.json.length);
+    this.#early.delete(name);
     return this.#awaited.delete(name);
   }
 
@@ -125,13 +134,14 @@ export class Unreached implements CommitWatcher {
 
   #report(now: number): void {
     const byUser = new Map<string, WireMessage[]>();
-    for (const [name, { message, json, dueAt }] of this.#awaited) {
-      if (dueAt > now && this.#chars <= AWAITED_CHARS_MAX) break;
+    for (const [name, { message, json, sender, dueAt }] of this.#awaited) {
+      if (dueAt > now && this.#early.size === 0) break;
+      if (dueAt > now && !this.#early.has(name)) continue;
       this.#delete(name);
       const user = message.channel.slice(1);
       if (!byUser.has(user)) byUser.set(user, []);
       byUser.get(user)!.push(message);
-      this.#post?.(user, json);
+      this.#post?.(user, json, sender);
     }
     for (const [user, messages] of byUser) this.#node.emit('unreached', { user, messages });
   }

@@ -8,6 +8,7 @@ import { createHmac, randomBytes } from 'node:crypto';
 import type { EventEmitter } from 'node:events';
 import { setImmediate as nextTurn, setTimeout as pause } from 'node:timers/promises';
 import type { NodeOptions } from '../../config/options.js';
+import { FairShares } from '../../core/memory/fair-shares.js';
 import type { Core } from '../../core/node.js';
 import type { EventQueue } from '../../core/presence/event-queue.js';
 import type { BatchOutcome, EventBatch } from '../../core/presence/types.js';
@@ -44,9 +45,9 @@ export class Webhooks {
   #feed!: EventQueue;
   /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
   readonly #isFailing = { events: false, snapshots: false, unreached: false };
-  /** As JSON, the oldest first. */
-  readonly #unreached: string[] = [];
-  #unreachedChars = 0;
+  /** The oldest first. */
+  readonly #unreached: { readonly json: string; readonly sender: string }[] = [];
+  readonly #unreachedChars = new FairShares(UNREACHED_CHARS_MAX.waiting);
   #isSending = false;
   #acceptedAt = 0;
   #isClosed = false;
@@ -112,11 +113,12 @@ export class Webhooks {
     this.#isSending = false;
   }
 
-  sendUnreached(user: string, messageJson: string): void {
-    if (this.#unreachedChars > UNREACHED_CHARS_MAX.waiting) return;
+  /** The message is dropped if the queue has no room for its `sender`. */
+  sendUnreached(user: string, messageJson: string, sender: string): void {
     const json = `{"user":${JSON.stringify(user)},"messages":[${messageJson}]}`;
-    this.#unreachedChars += json.length;
-    if (this.#unreached.push(json) === 1) void this.#sendAllUnreached();
+    if (!this.#unreachedChars.admits(sender, json.length)) return;
+    this.#unreachedChars.add(sender, json.length);
+    if (this.#unreached.push({ json, sender }) === 1) void this.#sendAllUnreached();
   }
 
   async #sendAllUnreached(): Promise<void> {
@@ -124,15 +126,15 @@ export class Webhooks {
     while (this.#unreached.length > 0) {
       let count = 0;
       let chars = 0;
-      do chars += this.#unreached[count++]!.length;
-      while (chars + (this.#unreached[count]?.length ?? Number.POSITIVE_INFINITY) <= UNREACHED_CHARS_MAX.request);
-      const request = requestOf(`{"events":[],"unreached":[${this.#unreached.slice(0, count).join()}]}`);
+      do chars += this.#unreached[count++]!.json.length;
+      while (chars + (this.#unreached[count]?.json.length ?? Number.POSITIVE_INFINITY) <= UNREACHED_CHARS_MAX.request);
+      const messages = this.#unreached.slice(0, count).map(({ json }) => json);
+      const request = requestOf(`{"events":[],"unreached":[${messages.join()}]}`);
       while ((await this.#deliver(request, 'unreached')) === 'failed') {
         if (this.#isClosed) return;
         await pause(RETRY_DELAY_MAX_MS * Math.random(), undefined, { ref: false });
       }
-      this.#unreached.splice(0, count);
-      this.#unreachedChars -= chars;
+      for (const { json, sender } of this.#unreached.splice(0, count)) this.#unreachedChars.add(sender, -json.length);
     }
   }
 

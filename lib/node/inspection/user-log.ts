@@ -75,6 +75,8 @@ export class UserLog {
     disconnect: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
     // apart, because there are so many that they would push out the other disconnects
     usualEnd: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
+    // apart, because one client can claim to be any number of users
+    unidentified: new RecentByUser<readonly LoggedEvent[]>(EVENTS_MAX),
   };
   readonly #polls = new RecentByUser<AnsweredPoll>(POLLS_MAX);
 
@@ -95,7 +97,9 @@ export class UserLog {
   ): void {
     // that is how the console finds out whether it needs a key
     if (url === '/v1/cluster' && token + bearer === '') return;
-    this.onRefusal(claimedUser(token || bearer, user), 'connect', '', error);
+    const refusal = { type: 'refusal', action: 'connect', channel: '', code: error.code } as const;
+    const claimed = claimedUser(token || bearer, user);
+    this.#add({ ...refusal, user: claimed, message: cut(error.message) }, this.#events.unidentified);
   }
 
   onGap(user: string, channel: string, reason: string): void {
@@ -145,8 +149,10 @@ export class UserLog {
     return this.#polls.values();
   }
 
-  #add(event: Omit<LoggedEvent, 'time' | 'count'>): void {
-    const byUser = this.#events[isProblem(event) ? event.type : 'usualEnd'];
+  #add(
+    event: Omit<LoggedEvent, 'time' | 'count'>,
+    byUser = this.#events[isProblem(event) ? event.type : 'usualEnd'],
+  ): void {
     const events = byUser.get(event.user) ?? [];
     const same = events.find(({ channel, message, code }) => {
       return channel === event.channel && code === event.code && message === event.message;

@@ -1,6 +1,6 @@
 /**
  * One memory budget for all slow clients: data that they have not read, and parts of unfinished messages that they have
- * sent. When it is used up, the connections that use most of it are closed until a quarter of it is free again.
+ * sent. When it is used up, the users who take most of it lose their largest connections until a quarter of it is free again.
  */
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -9,6 +9,8 @@ import type { Stats } from '../stats.js';
 /** What one connection keeps in memory, because its client reads too slowly or has not finished a message. */
 export interface ClientBacklog {
   readonly waitingBytes: number;
+  /** A connection without a user counts as a user of its own. */
+  readonly user?: string;
   /** Closes the connection without a close frame, because a client that does not read would not get it. */
   terminate(): void;
   logEnd?(why: string, reason: string): void;
@@ -76,13 +78,25 @@ export class ClientBacklogs {
   #closeLargest(): void {
     for (const client of this.#clients.keys()) this.#set(client, client.waitingBytes);
     if (this.#bytes <= this.#bytesMax) return;
-    const largest = [...this.#clients].sort(([, a], [, b]) => b - a);
-    for (const [client] of largest) {
+    for (const client of this.#inOrderOfClosing()) {
       if (this.#bytes <= this.#bytesMax * TARGET_SHARE) break;
       this.#set(client, 0);
       this.#stats.closedSlow++;
       client.logEnd?.('slow', 'slow clients have used up --client-memory');
       client.terminate();
     }
+  }
+
+  /** Each connection ranks by what its user still holds once the user's larger connections are closed. */
+  #inOrderOfClosing(): ClientBacklog[] {
+    const bytesOfUsers = new Map<string, number>();
+    const smallestFirst = [...this.#clients].sort(([, a], [, b]) => a - b);
+    const ranked = smallestFirst.map(([client, bytes]) => {
+      const { user = '' } = client;
+      const rank = bytes + (bytesOfUsers.get(user) ?? 0);
+      if (user !== '') bytesOfUsers.set(user, rank);
+      return { client, rank };
+    });
+    return ranked.sort((a, b) => b.rank - a.rank).map(({ client }) => client);
   }
 }
