@@ -1,8 +1,27 @@
 /** The example configurations for nginx and Caddy, with the real proxies in front of real nodes. `.ci/run` installs both. */
 
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { call, post, startCluster, TestSocket, TestStream, until } from '../node/running.js';
-import { CADDY, CLIENT_PATHS, NGINX, PRIVATE_PATHS, startProxy } from './proxies.js';
+import { CLIENT_PATHS, PRIVATE_PATHS } from './paths.js';
+import { CADDY, NGINX, NGINX_FOR_APPS, startProxy } from './proxies.js';
+
+for (const proxy of [NGINX, CADDY, NGINX_FOR_APPS]) {
+  testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`)(
+    `${proxy.fileName} passes on every path for clients, and no private one`,
+    async (t) => {
+      const server = createServer((_, response) => response.writeHead(204).end()).listen(0, '127.0.0.1');
+      t.teardown(() => server.close());
+      await once(server, 'listening');
+      const site = await startProxy(t, proxy, [{ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }]);
+      const prefix = proxy === NGINX_FOR_APPS ? '/halod' : '';
+      for (const path of CLIENT_PATHS) t.is((await fetch(site.url + prefix + path)).status, 204, path);
+      for (const path of PRIVATE_PATHS) t.is((await fetch(site.url + prefix + path)).status, 404, path);
+    },
+  );
+}
 
 for (const proxy of [NGINX, CADDY]) {
   const testIfInstalled = testsThatNeed(findProgram(proxy.program), `install ${proxy.program}`);
@@ -20,8 +39,6 @@ for (const proxy of [NGINX, CADDY]) {
       t.is((await socket.waitFor('message')).data, 'hi');
       await until(() => stream.messages.length > 0, 'the message on the stream');
       t.is((await call(site, '/v1/history/room%3A1')).body.messages.length, 1);
-      for (const path of CLIENT_PATHS) t.not((await call(site, path)).status, 404, path);
-      for (const path of PRIVATE_PATHS) t.is((await call(site, path)).status, 404, path);
       t.is((await post(site, '/v1/drain', {})).status, 404);
     },
   );

@@ -8,23 +8,6 @@ import { freePort } from '../../bench/harness/servers.js';
 import { findProgram } from '../needs.js';
 import { until } from '../node/running.js';
 
-/** What clients request, those of earlier releases too. */
-export const CLIENT_PATHS = [
-  '/v1/ws',
-  '/v1/subscribe',
-  '/v1/poll',
-  '/v1/publish',
-  '/v1/history',
-  '/v1/history/room%3A1',
-  '/v1/presence',
-  '/v1/presence/room%3A1',
-  '/v1/user',
-  '/v1/client.js',
-  '/v1/client.mjs',
-  '/livez',
-];
-export const PRIVATE_PATHS = ['/metrics', '/console', '/v1/peer', '/v1/cluster', '/v1/drain', '/v1/backup', '/v1/kick'];
-
 export interface ExampleProxy {
   readonly program: string;
   /** The example configuration for it, in examples/deploy. */

@@ -13,11 +13,14 @@ spec:
       http:
         # Clients and apps need these paths. The others are for nodes and operators.
         paths:
-          {{- range list "ws" "subscribe" "poll" "publish" "history" "presence" "state" "socket" "user" }}
+          {{- range list "ws" "subscribe" "poll" "publish" "history" "presence" "state" "socket" "groups" "user" }}
           - path: /v1/{{ . }}
             pathType: Prefix
             backend: {service: {name: {{ $.Release.Name }}, port: {name: http}}}
           {{- end }}
+          - path: /connection/websocket
+            pathType: Exact
+            backend: {service: {name: {{ .Release.Name }}, port: {name: http}}}
           # ingress-nginx refuses a dot in a path of the other types
           {{- range list "/v1/client.js" "/v1/client.mjs" "/livez" }}
           - path: {{ . }}
