@@ -6,8 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { devNull } from 'node:os';
 import { promisify } from 'node:util';
 import type { ExecutionContext } from 'ava';
+import { DEFAULTS } from '../../lib/config/options.js';
 import { findProgram, testsThatNeed } from '../needs.js';
-import { CLIENT_PATHS, PRIVATE_PATHS } from './proxies.js';
+import { CLIENT_PATHS, PRIVATE_PATHS } from './paths.js';
 
 const HELM = findProgram('helm');
 const testWithHelm = testsThatNeed(HELM, 'install helm');
@@ -108,4 +109,99 @@ testWithHelm('an upgrade keeps the secrets and the number of pods', async (t) =>
   const rendered = await render(...cluster, '--is-upgrade', '--set', 'autoscaling.enabled=true');
   t.regex(rendered, /HALOD_API_KEY: b2xk/);
   t.regex(rendered, /^ {2}replicas: 7$/m);
+});
+
+const MiB = 1024 ** 2;
+const WITH_SECRET = ['--set', 'existingSecret=mine'];
+
+/** A cluster in which the chart is installed with volumes of 1Gi. */
+async function installed(t: ExecutionContext, pods: number, args: string[] = []): Promise<string[]> {
+  const cluster = await clusterWith(t, {
+    '/api/v1/namespaces/shop/configmaps/kube-root-ca.crt': { kind: 'ConfigMap', apiVersion: 'v1' },
+    '/apis/apps/v1/namespaces/shop/statefulsets/chat': {
+      kind: 'StatefulSet',
+      apiVersion: 'apps/v1',
+      spec: {
+        replicas: pods,
+        template: { spec: { containers: [{ name: 'halod', args: ['start', ...args] }] } },
+        volumeClaimTemplates: [{ spec: { resources: { requests: { storage: '1Gi' } } } }],
+      },
+      status: { replicas: pods },
+    },
+  });
+  return [...cluster, '--is-upgrade'];
+}
+
+/** The size of the volumes, and the limit and request for memory. */
+async function sizesWith(...values: string[]): Promise<string> {
+  const set = values.flatMap((value) => ['--set', value]);
+  const rendered = await render(...WITH_SECRET, ...set, '-s', 'templates/statefulset.yaml');
+  const sizes = rendered.slice(rendered.indexOf(' containers:')).matchAll(/(?:memory|storage): (\w+)/g);
+  const [limit, request, volume] = Array.from(sizes, ([, size]) => size);
+  return `${volume} ${limit} ${request}`;
+}
+
+testWithHelm('stopping the chart keeps the volumes', async (t) => {
+  const rendered = await render(...WITH_SECRET, '--set', 'replicas=0');
+  t.regex(rendered, /^ {2}replicas: 0$/m);
+  t.regex(rendered, /\{whenScaled: Retain, whenDeleted: Retain\}/);
+});
+
+testWithHelm('volumes and memory follow from the options, unless the values ask for other sizes', async (t) => {
+  const { historyMemory, clientMemory, targetClients } = DEFAULTS;
+  const memory = Math.ceil(350 + (4 * historyMemory + clientMemory + 6_000 * targetClients) / MiB);
+  // earlier releases made volumes of 1Gi, and Kubernetes refuses an upgrade that changes the size
+  t.is(await sizesWith(), `1Gi 2Gi ${memory}Mi`);
+  for (const size of ['1GiB', '1g', '1024 Mi', '1073741824', '1.073 GB'])
+    t.is(await sizesWith(`options.history-memory=${size}`), '4Gi 5Gi 4760Mi', size);
+  t.is(await sizesWith('extraArgs={--history-memory,1GiB}'), '4Gi 5Gi 4760Mi');
+  t.is(await sizesWith('options.workers=2'), '2Gi 4Gi 3376Mi');
+  t.is(await sizesWith('persistence.size=10G', 'resources.limits.memory=1Gi'), '10G 1Gi 1Gi');
+  t.is(await sizesWith('resources.requests.memory=3Gi'), '1Gi 3Gi 3Gi');
+});
+
+testWithHelm('an upgrade keeps the size of the volumes, and refuses a history that would outgrow them', async (t) => {
+  const larger = ['--set', 'options.history-memory=1GiB'];
+  await t.throwsAsync(render(...(await installed(t, 3)), ...larger), { message: /needs volumes of 3200Mi/ });
+  t.regex(await render(...(await installed(t, 3, ['--history-memory=1GiB'])), ...larger), /storage: 1Gi/);
+});
+
+testWithHelm('copies, acks and maintenance can change only while all nodes are stopped', async (t) => {
+  const [running, stopped] = await Promise.all([installed(t, 3), installed(t, 0)]);
+  for (const change of ['options.copies=2', 'options.acks=3', 'maintenance=true']) {
+    await t.throwsAsync(render(...running, '--set', change), { message: /needs all nodes to be stopped/ });
+    t.regex(await render(...stopped, '--set', `${change},autoscaling.enabled=true,replicas=5`), /^ {2}replicas: 5$/m);
+  }
+  await t.notThrowsAsync(
+    render(...running, '--set', `options.copies=${DEFAULTS.copies},options.acks=${DEFAULTS.acks}`),
+  );
+});
+
+testWithHelm('nodes read their secrets from files, except for one that they may not have', async (t) => {
+  const filesWith = async (...set: string[]) => (await render(...WITH_SECRET, ...set)).match(/[\w-]+(?=-file=)/g);
+  t.deepEqual(await filesWith(), ['--cluster-secret', '--api-key', '--token-secret']);
+  t.deepEqual(await filesWith('--set', 'options.token-jwks=keys.json'), ['--cluster-secret', '--api-key']);
+});
+
+testWithHelm('Prometheus and the autoscalers get the credential for metrics, and not the API key', async (t) => {
+  for (const [template, value] of [
+    ['podmonitor', 'podMonitor.enabled=true'],
+    ['autoscaling', 'autoscaling.enabled=true'],
+    ['autoscaling', 'autoscaling.enabled=true,autoscaling.by=keda'],
+  ] as const) {
+    const rendered = await render(...WITH_SECRET, '--set', value, '-s', `templates/${template}.yaml`);
+    t.regex(rendered, /name: chat-metrics, key: key/);
+    t.notRegex(rendered, /\bmine\b/);
+  }
+});
+
+testWithHelm('pods spread over zones and look theirs up, unless each machine is to count as a zone', async (t) => {
+  const rendered = await render(...WITH_SECRET);
+  t.regex(rendered, /topologyKey: topology.kubernetes.io\/zone\s+whenUnsatisfiable: ScheduleAnyway/);
+  t.regex(rendered, /HALOD_CONFIG, value: \/config\/zone.json/);
+  // the variable would win over the file
+  t.notRegex(rendered, /HALOD_ZONE|ClusterRole/);
+  const perMachine = await render(...WITH_SECRET, '--set', 'zonePerMachine=true');
+  t.regex(perMachine, /HALOD_ZONE.*spec.nodeName/);
+  t.notRegex(perMachine, /initContainers|kind: Role/);
 });

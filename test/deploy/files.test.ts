@@ -13,7 +13,9 @@ const OTHER_OPTIONS = ['detach', 'scale', 'now', 'set', 'init', 'time', 'interva
 
 test('every option and variable in the files exists', async (t) => {
   const flags = new Set([...optionNames(), ...OPTIONS.map(({ name }) => `no-${name}`)]);
-  const variables = new Set(optionNames().map((name) => `HALOD_${name.toUpperCase().replaceAll('-', '_')}`));
+  const variables = new Set(
+    [...optionNames(), 'config'].map((name) => `HALOD_${name.toUpperCase().replaceAll('-', '_')}`),
+  );
   const unknown: string[] = [];
   for (const name of await readdir(FOLDER, { recursive: true })) {
     if (!/\.(?:ya?ml|service|conf|md|tpl)$|file$/.test(name)) continue;

@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import test from 'ava';
 import { until } from '../node/running.js';
 
-test('the scaler adds all missing pods at once, and removes one at a time, only while all are ready', async (t) => {
-  const state = { wanted: 5, replicas: 3, ready: 3 };
+test('the scaler adds all missing pods at once, and removes one at a time, only while all are ready, and lets the cluster stop', async (t) => {
+  const state = { wanted: 5, replicas: 3, ready: 3, isKeyValid: true };
   /** Each number of replicas that the scaler has requested. */
   const scaledTo: number[] = [];
   const server = createServer((request, response) => {
@@ -25,6 +25,7 @@ test('the scaler adds all missing pods at once, and removes one at a time, only 
         scaledTo.push(JSON.parse(body).spec.replicas);
         state.replicas = scaledTo.at(-1)!;
       }
+      if (!state.isKeyValid) response.statusCode = 401;
       const { wanted, replicas, ready } = state;
       const cluster = { wanted: { nodes: wanted, why: 'a test' } };
       const statefulSet = { spec: { replicas }, status: { replicas, readyReplicas: ready } };
@@ -63,5 +64,12 @@ test('the scaler adds all missing pods at once, and removes one at a time, only 
   t.deepEqual(scaledTo, [5], 'two pods are not ready yet');
   state.ready = 5;
   await until(() => scaledTo.length === 2, 'the cluster to shrink');
+  t.deepEqual(scaledTo, [5, 4]);
+
+  state.replicas = 0;
+  reads = 0;
+  await until(() => reads === 1, 'the scaler to check');
+  state.isKeyValid = false;
+  await until(() => scaler.exitCode === 1, 'the scaler to exit, so that it gets the new credential');
   t.deepEqual(scaledTo, [5, 4]);
 });

@@ -1,4 +1,4 @@
-# Number of nodes. With autoscaling, this is only the number at the first `helm install`.
+# Number of nodes. With autoscaling, this is only the number with which the cluster starts. Without it, 0 stops all nodes.
 replicas: 3
 
 image:
@@ -7,8 +7,8 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Name of a Secret with HALOD_CLUSTER_SECRET, HALOD_API_KEY and HALOD_TOKEN_SECRET. If it is empty, the chart creates one with random
-# values and keeps them through upgrades. `helm template` and Argo CD cannot do that, so with them it is required.
+# Name of a Secret with HALOD_CLUSTER_SECRET, HALOD_API_KEY and HALOD_TOKEN_SECRET, each with one secret per line. If it is empty, the
+# chart creates one with random values and keeps them through upgrades. `helm template` and Argo CD cannot do that, so they require it.
 existingSecret: ''
 
 # Options of `halod start`, by name, such as {history: 5000, origin: 'https://chat.example.com'}.
@@ -18,9 +18,16 @@ extraArgs: []
 # How long a leaving node may take to hand over its slots and move its clients. Kubernetes waits a little longer than that.
 drainTimeoutSeconds: 60
 
+# Copies of a message go to different zones (topology.kubernetes.io/zone). A machine without that label counts as a zone of its own.
+# Set this if all machines are in one zone, so that the copies still go to different machines.
+zonePerMachine: false
+
+# The pods start with their volumes, but without nodes, so that a backup can be restored.
+maintenance: false
+
 persistence:
   enabled: true                 # if false, a recreated pod is a new node and fetches its history from the others
-  size: 1Gi
+  size: 1Gi                     # a minimum: new volumes get at least 3 × history-memory + 128Mi
   storageClass: ''
 
 service:
@@ -43,7 +50,7 @@ ingress:
 autoscaling:
   enabled: false
   min: 3
-  max: 10
+  max: 10                       # enough for 100,000 clients with the default target-clients
   # chart: a small pod of this chart sets the number. keda: a ScaledObject, for clusters that have KEDA.
   by: chart
 
@@ -51,9 +58,9 @@ autoscaling:
 podMonitor:
   enabled: false
 
+# Unless you set them here, the request and the limit for memory follow from the options: 1688Mi and 2Gi by default.
 resources:
-  requests: {cpu: 250m, memory: 512Mi}
-  limits: {memory: 2Gi}         # a full node with the default options: see docs/operations.md
+  requests: {cpu: 250m}
 podSecurityContext: {runAsNonRoot: true, runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000, seccompProfile: {type: RuntimeDefault}}
 securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 nodeSelector: {}

@@ -12,6 +12,11 @@ const REQUEST_TIMEOUT_MS = 10_000;
 async function fetchJson(url, token, init = {}) {
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/merge-patch+json' };
   const response = await fetch(url, { ...init, headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  // the API key was replaced, and only a restart of the container brings the new credential
+  if (response.status === 401 && url === CLUSTER) {
+    console.error(`${url} refuses the credential`);
+    process.exit(1);
+  }
   if (!response.ok) throw new Error(`${url} answered ${response.status}: ${(await response.text()).slice(0, 200)}`);
   return response.json();
 }
@@ -22,7 +27,8 @@ async function adjust() {
   const token = await readFile(TOKEN_FILE, 'utf8');
   const { spec, status } = await fetchJson(STATEFULSET, token);
   const target = Math.min(max, Math.max(min, wanted.nodes));
-  if (target === spec.replicas) return;
+  // with 0 the cluster is being stopped, although its nodes still answer
+  if (target === spec.replicas || !spec.replicas) return;
   const isSettled = status.replicas === spec.replicas && status.readyReplicas === spec.replicas;
   if (target < spec.replicas && !isSettled) return;
   const replicas = target < spec.replicas ? spec.replicas - 1 : target;

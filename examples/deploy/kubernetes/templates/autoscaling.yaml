@@ -32,7 +32,7 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "halod.labels" . | nindent 4 }}
 spec:
-  secretTargetRef: [{parameter: token, name: {{ include "halod.secret" . }}, key: HALOD_API_KEY}]
+  secretTargetRef: [{parameter: token, name: {{ .Release.Name }}-metrics, key: key}]
 {{- else }}
 {{- $name := printf "%s-scaler" .Release.Name }}
 apiVersion: apps/v1
@@ -63,7 +63,7 @@ spec:
             - {name: TOKEN_FILE, value: /var/run/secrets/kubernetes.io/serviceaccount/token}
             - {name: MIN, value: {{ .Values.autoscaling.min | quote }}}
             - {name: MAX, value: {{ .Values.autoscaling.max | quote }}}
-            - {name: API_KEY, valueFrom: {secretKeyRef: {name: {{ include "halod.secret" . }}, key: HALOD_API_KEY}}}
+            - {name: API_KEY, valueFrom: {secretKeyRef: {name: {{ .Release.Name }}-metrics, key: key}}}
           resources: {requests: {cpu: 10m, memory: 48Mi}, limits: {memory: 128Mi}}
           securityContext: {{- toYaml .Values.securityContext | nindent 12 }}
           volumeMounts: [{name: scaler, mountPath: /scaler}]

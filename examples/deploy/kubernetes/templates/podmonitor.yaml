@@ -9,5 +9,5 @@ spec:
     matchLabels: {{- include "halod.selector" . | nindent 6 }}
   podMetricsEndpoints:
     - port: http
-      authorization: {credentials: {name: {{ include "halod.secret" . }}, key: HALOD_API_KEY}}
+      authorization: {credentials: {name: {{ .Release.Name }}-metrics, key: key}}
 {{- end }}
