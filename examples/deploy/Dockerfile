@@ -3,14 +3,16 @@ ARG NODE=node:22-alpine
 
 FROM ${NODE} AS build
 WORKDIR /source
+# .dockerignore lets in only what the build needs.
 COPY . .
-RUN npm ci --no-audit --no-fund && npm pack --silent --pack-destination /tmp
+RUN npm ci --no-audit --no-fund && npm pack --silent --ignore-scripts
+# Installing the tarball would ignore the lockfile, and take the newest versions of all dependencies.
+RUN tar -xzf halod-*.tgz && cp package-lock.json package && cd package && npm ci --omit=dev --ignore-scripts --no-audit --no-fund
 
 FROM ${NODE}
-COPY --from=build /tmp/halod-*.tgz /tmp/halod.tgz
-RUN npm install --global --omit=dev --no-audit --no-fund /tmp/halod.tgz \
-  && rm -rf /tmp/halod.tgz /root/.npm \
-  && mkdir /data && chown 1000:1000 /data
+# Here halod finds the drivers for sources that a derived image installs globally.
+COPY --from=build /source/package /usr/local/lib/node_modules/halod
+RUN ln -s ../lib/node_modules/halod/dist/lib/cli/main.js /usr/local/bin/halod && mkdir /data && chown 1000:1000 /data
 # The user "node", as a number, so that Kubernetes can tell that it is not root.
 USER 1000:1000
 VOLUME /data
