@@ -1,14 +1,15 @@
 /**
  * The files of `--tls-cert`, `--tls-key` and `--tls-ca`. They are read again when they change, so that a renewed
  * certificate is used for new connections without a restart. If certificate and key do not match, for example while the
- * files are being replaced, the old ones stay in use.
+ * files are being replaced, the old ones stay in use. So they do if only the new ones are outside their period of validity.
  */
 import { X509Certificate } from 'node:crypto';
 import { unwatchFile, watchFile } from 'node:fs';
 import { isIP } from 'node:net';
 import { type ConnectionOptions, createSecureContext, type TlsOptions } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import { type NodeOptions, OptionError } from '../../config/options.js';
-import { readCertificates, readKey } from './pem.js';
+import { readCertificates, readKey, whyOutOfDate } from './pem.js';
 
 type Options = Pick<NodeOptions, 'tlsCert' | 'tlsKey' | 'tlsCa' | 'mutualTls'>;
 
@@ -19,11 +20,16 @@ interface Files {
 }
 
 const FILE_CHECK_INTERVAL_MS = 5_000;
+const DATE_CHECK_INTERVAL_MS = 60_000;
 
 export class Certificate {
   readonly #options: Options;
   readonly #warn: (text: string) => void;
   #files: Files = {};
+  /** The newest files, while they are outside their period of validity. A new certificate may begin a moment from now. */
+  #waiting: Files | null = null;
+  #hasWarnedOfDates = false;
+  #timer: NodeJS.Timeout | undefined;
   readonly #listeners: ((options: TlsOptions) => void)[] = [];
 
   /** `warn` logs a warning for operators. */
@@ -34,13 +40,29 @@ export class Certificate {
 
   /** @throws OptionError if a file cannot be used */
   async open(): Promise<void> {
-    this.#files = await this.#read();
+    this.#use(await this.#read());
+    if (this.#paths.length > 0) this.#timer = setInterval(() => this.#checkDates(), DATE_CHECK_INTERVAL_MS).unref();
     for (const path of this.#paths)
-      watchFile(path, { interval: FILE_CHECK_INTERVAL_MS, persistent: false }, this.#reload);
+      watchFile(path, { interval: FILE_CHECK_INTERVAL_MS, persistent: false }, this.#onFileChange);
   }
 
   close(): void {
-    for (const path of this.#paths) unwatchFile(path, this.#reload);
+    clearInterval(this.#timer);
+    for (const path of this.#paths) unwatchFile(path, this.#onFileChange);
+  }
+
+  /** Resolves with whether the files have changed. If it rejects, the old ones stay in use. */
+  async reload(): Promise<boolean> {
+    const files = await this.#read();
+    this.#waiting = null;
+    if (isDeepStrictEqual(files, this.#files)) return false;
+    const problem = dateProblemOf(files);
+    if (problem !== undefined && dateProblemOf(this.#files) === undefined) {
+      this.#waiting = files;
+      throw new Error(problem);
+    }
+    this.#use(files);
+    return true;
   }
 
   /**
@@ -89,13 +111,33 @@ export class Certificate {
     return files;
   }
 
-  readonly #reload = (): void => {
-    this.#read().then(
-      (files) => {
-        this.#files = files;
-        for (const listener of this.#listeners) listener(this.serverOptions);
-      },
-      (error: Error) => this.#warn(`could not load the new TLS certificate, keeping the last one: ${error.message}`),
+  #use(files: Files): void {
+    this.#files = files;
+    this.#waiting = null;
+    this.#hasWarnedOfDates = false;
+    for (const listener of this.#listeners) listener(this.serverOptions);
+    this.#checkDates();
+  }
+
+  #checkDates(): void {
+    if (this.#waiting !== null && dateProblemOf(this.#waiting) === undefined) return this.#use(this.#waiting);
+    const problem = dateProblemOf(this.#files);
+    if (problem !== undefined && !this.#hasWarnedOfDates)
+      this.#warn(`${problem}; new TLS connections that check it fail until the file is replaced`);
+    this.#hasWarnedOfDates = problem !== undefined;
+  }
+
+  readonly #onFileChange = (): void => {
+    this.reload().catch((error: Error) =>
+      this.#warn(`could not load the new TLS certificate, keeping the last one: ${error.message}`),
     );
   };
+}
+
+/** Of a chain only the first certificate counts, because clients may find another path. Of the authorities, one must be valid. */
+function dateProblemOf({ cert, ca }: Files): string | undefined {
+  const [own] = cert === undefined ? [] : whyOutOfDate(cert);
+  if (own !== undefined) return `the certificate of --tls-cert ${own}`;
+  const authorities = ca === undefined ? [undefined] : whyOutOfDate(ca);
+  return authorities.includes(undefined) ? undefined : `the certificate of --tls-ca ${authorities[0]}`;
 }

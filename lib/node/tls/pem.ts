@@ -23,6 +23,15 @@ function checkCertificates(text: string): void {
   }
 }
 
+/** For each certificate in a text from `readCertificates`: why it is not valid now, or undefined if it is. */
+export function whyOutOfDate(certificates: string): (string | undefined)[] {
+  return certificates.match(CERTIFICATES)!.map((block) => {
+    const { validFrom, validTo } = new X509Certificate(block);
+    if (Date.now() < Date.parse(validFrom)) return `is not valid before ${new Date(validFrom).toISOString()}`;
+    return Date.now() > Date.parse(validTo) ? `expired at ${new Date(validTo).toISOString()}` : undefined;
+  });
+}
+
 /** Returns the text of a file with the key of the first certificate in `certificates`. @throws OptionError */
 export function readKey(path: string, certificates: string): Promise<string> {
   return readPem('--tls-key', path, (text) => checkKey(text, certificates));
