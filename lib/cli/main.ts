@@ -11,6 +11,7 @@ import { formatBytes, formatDuration } from '../config/values.js';
 import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { EXIT, UsageError } from './failure.js';
+import { holdHangups } from './hangup.js';
 import { escapedLines, printJson, reportFailure } from './output.js';
 
 const { version } = createRequire(import.meta.url)('halod/package.json') as { version: string };
@@ -58,7 +59,8 @@ const start = program
   .command('start', { isDefault: true })
   .description('start a node')
   .summary('start a node (the default command)')
-  .allowExcessArguments(true);
+  .allowExcessArguments(true)
+  .hook('preAction', holdHangups);
 for (const [heading, specs] of Object.entries(OPTION_GROUPS)) {
   start.optionsGroup(`${heading}:`);
   for (const spec of specs) addNodeOption(start, spec);
@@ -77,7 +79,8 @@ to stderr.
 With --data a node keeps its history across restarts, even if all nodes were killed together. If it can no longer write
 history, for example because the disk is full, it stops at once and exits with 1.
 
-SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a second signal exits at once.`,
+SIGTERM or SIGINT hands over slots and moves clients, then exits with 0; a second signal exits at once.
+SIGHUP reads secrets and certificates again, from their files and the config file.`,
   )
   .action(async (options: Record<string, unknown>, command: Command) => {
     // an unknown command arrives as an argument of this default command, which takes none
@@ -102,6 +105,7 @@ program
   .option('--target-cpu <PERCENT>', 'percent of a processor core that a node should use at most')
   .option('--json', 'print one JSON object per line')
   .addHelpText('after', '\nCtrl-C stops all of them. Set other options of halod start in the environment.')
+  .hook('preAction', holdHangups)
   .action(lazy('runCluster', () => import('./cluster.js')));
 
 withCommonOptions(program.command('publish'))
@@ -326,7 +330,10 @@ function addNodeOption(command: Command, spec: OptionSpec): void {
     command.option(`--${spec.name} <${spec.placeholder}>`, help, collect);
   else command.option(`--${spec.name} <${spec.placeholder}>`, help);
   if (spec.kind.type === 'secrets')
-    command.option(`--${spec.name}-file <FILE>`, 'the same from a file, with one secret per line');
+    command.option(
+      `--${spec.name}-file <FILE>`,
+      'the same from a file, with one secret per line; SIGHUP reads it again',
+    );
 }
 
 /** The note in the help that gives an option's default and, for a number, its bounds. */
@@ -386,8 +393,8 @@ function wholeNumber(min: number, max: number): (text: string) => number {
   };
 }
 
-// A node must not stop when the reader of its stdout goes away. `subscribe` and `top` do stop then.
-process.stdout.on('error', () => {});
+// A node must not stop when the reader of its output goes away, or the log's disk is full. `subscribe` and `top` do stop then.
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 
 try {
   checkCommandFirst(process.argv.slice(2));

@@ -1,22 +1,24 @@
 /**
  * `halod start`: runs a node in this process until a signal or a drain ends it. After the first signal the node hands over
- * slots and clients. A second signal ends the process at once.
+ * slots and clients. A second signal ends the process at once. SIGHUP reloads secrets and certificates.
  */
 
 import cluster from 'node:cluster';
 import { isDeepStrictEqual } from 'node:util';
 import { missingSecurity, usesTokens } from '../config/complete.js';
 import { type NodeOptions, OPTIONS } from '../config/options.js';
-import { resolveOptions } from '../config/resolve.js';
+import { joinedSecrets, type OptionSources, resolveOptions } from '../config/resolve.js';
 import type { DrainProgress } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { Core } from '../core/node.js';
 import { coreOptions } from '../node/core-options.js';
 import type { SeedRefusal } from '../node/links/link-warnings.js';
-import { Node } from '../node/node.js';
+import { Node, type Reloadable } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { tuneGarbageCollector } from './garbage-collector.js';
+import { onHangup } from './hangup.js';
 import { colour, countOf, escaped, note, printJson, printLine } from './output.js';
+import { reload } from './reload.js';
 import { joinGroup, runWorkers } from './workers.js';
 
 /** The process exits this long after the command has ended, so that its last output is still written. */
@@ -25,18 +27,26 @@ const EXIT_DELAY_MS = 50;
 const EXIT_BY_SIGNAL = { SIGINT: 130, SIGTERM: 143 } as const;
 
 export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: string | undefined): Promise<number> {
-  const { options, json } = await resolveOptions({ flags, environment: process.env, configFile });
+  const sources = { flags, environment: process.env, configFile };
+  const { options, json } = await resolveOptions(sources);
   if (options.workers > 1 && cluster.isPrimary) return runWorkers(options, json);
   tuneGarbageCollector();
   const startedAt = performance.now();
   let fail!: (error: Error) => void;
+  let reloadable!: Reloadable;
   const node = new Node(
     options,
     (complete, identity, url, ports) => new Core(coreOptions(complete, identity, url), ports),
     {},
-    { onRefused: (refusal) => fail(refusalError(refusal)) },
+    {
+      onRefused: (refusal) => fail(refusalError(refusal)),
+      takeReloadable: (parts) => {
+        reloadable = parts;
+      },
+    },
   );
   const reporter = new StartReporter(node, json);
+  for (const text of joinedSecrets(process.env)) reporter.warn(text);
   const ended = new Promise<number>((resolve, reject) => {
     node.once('closed', () => resolve(EXIT.done));
     node.once('superseded', () =>
@@ -47,7 +57,9 @@ export async function runStart(flags: ReadonlyMap<string, unknown>, configFile: 
     stopOnSignals(node, reporter, resolve);
   });
   try {
-    return await Promise.race([ended, start(node, options, reporter, startedAt).then(() => ended)]);
+    await Promise.race([ended, start(node, options, reporter, startedAt)]);
+    reloadOnHangup(reloadable, node.options, sources, reporter);
+    return await ended;
   } finally {
     // A refused node still tries its seeds, but must not print more or keep the process running.
     reporter.silence();
@@ -59,6 +71,18 @@ async function start(node: Node, options: NodeOptions, reporter: StartReporter, 
   await node.start();
   if (cluster.isWorker) joinGroup(node);
   reporter.reportReady(options, performance.now() - startedAt);
+}
+
+function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionSources, reporter: StartReporter): void {
+  const readOptions = async (): Promise<NodeOptions> => (await resolveOptions(sources)).options;
+  let last = Promise.resolve();
+  onHangup(() => {
+    // one at a time, so that a slow reload cannot bring back what a later one has removed
+    last = last.then(async () => {
+      const changed = await reload(node, running, { readOptions, warn: (text) => reporter.warn(text) });
+      if (changed !== null) reporter.reportReloaded(changed);
+    });
+  });
 }
 
 function refusalError({ seed, code, text }: SeedRefusal): UsageError {
@@ -110,15 +134,25 @@ class StartReporter {
   constructor(node: Node, json: boolean) {
     this.#node = node;
     this.#json = json;
-    node.on('warning', (text, isAlarm) => {
-      if (this.#isSilent) return;
-      if (json && this.#serving) printJson({ event: 'warning', message: text });
-      else if (json) this.#pendingWarnings.push(text);
-      // alarms always go to stderr too, and so do warnings before the ready line
-      if (!json || isAlarm || !this.#serving) note(`${colour('yellow', 'warning', process.stderr)} ${text}`);
-    });
+    node.on('warning', (text, isAlarm) => this.warn(text, isAlarm));
     node.on('draining', () => this.reportDraining());
     node.on('drain', (progress) => this.#reportProgress(progress));
+  }
+
+  warn(text: string, isAlarm = false): void {
+    if (this.#isSilent) return;
+    if (this.#json && this.#serving) printJson({ event: 'warning', message: text });
+    else if (this.#json) this.#pendingWarnings.push(text);
+    // alarms always go to stderr too, and so do warnings before the ready line
+    if (!this.#json || isAlarm || !this.#serving)
+      note(`${colour('yellow', 'warning', process.stderr)} ${escaped(text)}`);
+  }
+
+  /** `changed`: the names of options. */
+  reportReloaded(changed: readonly string[]): void {
+    if (this.#isSilent) return;
+    if (this.#json) printJson({ event: 'reloaded', changed });
+    else note(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
   }
 
   silence(): void {

@@ -2,6 +2,7 @@
 import { decodeJwt } from 'jose';
 import { DEFAULTS } from '../config/options.js';
 import { readSecretsFile } from '../config/typed.js';
+import { secretsIn } from '../config/values.js';
 import { createToken } from '../node/auth/create-token.js';
 import { checkArgument, readDurationMs } from './arguments.js';
 import { UsageError } from './failure.js';
@@ -51,7 +52,7 @@ async function readSecret(options: TokenOptions): Promise<string> {
   if (options.tokenSecret !== undefined && options.tokenSecretFile !== undefined) {
     throw new UsageError('--token-secret and --token-secret-file cannot be used together');
   }
-  if (options.tokenSecret) return options.tokenSecret;
+  if (options.tokenSecret) return secretsIn(options.tokenSecret)[0]!;
   if (!options.tokenSecretFile)
     throw new UsageError('--token-secret or --token-secret-file is missing; use the same secret as the nodes');
   return (await readSecretsFile(options.tokenSecretFile, '--token-secret-file'))[0]!;

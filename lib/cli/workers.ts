@@ -14,6 +14,7 @@ import type { NodeOptions } from '../config/options.js';
 import { bareAddress, listenUrl } from '../node/listen-url.js';
 import type { Node } from '../node/node.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
+import { onHangup } from './hangup.js';
 import { colour, note, printJson, printLine } from './output.js';
 import { describeExit, MAIN } from './processes.js';
 import { SharedPort } from './shared-port.js';
@@ -94,6 +95,8 @@ class WorkerGroup {
   readonly #shared = new SharedPort<Worker>((worker, socket) => {
     worker.send({ halod: 'connection' } satisfies PrimaryMessage, socket, { keepOpen: true }, () => undefined);
   });
+  /** Workers that were starting when SIGHUP came. They get it once they serve, because at first it would end them. */
+  readonly #mustReload = new WeakSet<Worker>();
   #sharedPort = 0;
   /** How often the group was asked to stop: by signals, or through a worker that leaves. */
   #stopRequests = 0;
@@ -115,6 +118,7 @@ class WorkerGroup {
     // a failure must not count as an unhandled rejection before it is awaited below
     ended.catch(() => undefined).finally(() => this.#shared.close());
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => this.#stop());
+    onHangup(() => this.#reload());
     process.once('exit', () => this.#killAll('SIGKILL'));
     const started: Promise<void>[] = [];
     for (let i = 1; i <= workers && this.#stopRequests === 0; i++) {
@@ -155,6 +159,7 @@ class WorkerGroup {
         if (this.#workers.get(index) !== worker) return;
         this.#serving.set(index, message);
         this.#shared.add(worker);
+        if (this.#mustReload.delete(worker)) worker.process.kill('SIGHUP');
         // the port opens only now, because it may be a seed of other groups
         this.#shared.listen(this.#options.host, this.#sharedPort).then(resolve, (error) => this.#giveUp(error));
       });
@@ -272,6 +277,13 @@ class WorkerGroup {
       process.exit(EXIT.failed);
     }
     this.#killAll('SIGTERM');
+  }
+
+  #reload(): void {
+    for (const [index, worker] of this.#workers) {
+      if (this.#serving.has(index)) worker.process.kill('SIGHUP');
+      else this.#mustReload.add(worker);
+    }
   }
 
   #killAll(signal: NodeJS.Signals): void {

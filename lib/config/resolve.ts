@@ -3,6 +3,7 @@
  * file, and the file over the default. An unknown name is an error that suggests the nearest one.
  */
 
+import { LIMITS } from '../wire/limits.js';
 import { suggestion } from '../wire/nearest.js';
 import { completeOptions } from './complete.js';
 import type { OptionSpec } from './kinds.js';
@@ -55,6 +56,20 @@ export async function resolveOptions(given: OptionSources): Promise<ResolvedOpti
 /** The options in HALOD_… variables, and in the files that these name. @throws OptionError */
 export async function readEnvironment(environment: OptionSources['environment']): Promise<GivenOptions> {
   return valuesOf(await sourcesOf({ flags: new Map(), environment }));
+}
+
+/** Warnings about variables that seem to list secrets as other variables list their values. Each counts as one secret. */
+export function joinedSecrets(environment: OptionSources['environment']): string[] {
+  const variables = OPTIONS.filter(({ kind }) => kind.type === 'secrets').map(({ name }) => environmentName(name));
+  return variables
+    .filter((variable) => {
+      const parts = (environment[variable] ?? '').split(/[,; ]+|\\n/);
+      return parts.length > 1 && parts.every((part) => part.length >= LIMITS.exposedSecretBytesMin);
+    })
+    .map(
+      (variable) =>
+        `${variable} looks like a list, but counts as one secret; to give several, put each on a line of its own`,
+    );
 }
 
 async function sourcesOf({ flags, environment, configFile }: OptionSources): Promise<Source[]> {

@@ -84,13 +84,22 @@ export function readValue(spec: Pick<OptionSpec, 'kind'>, raw: unknown, source: 
       return Array.isArray(value) ? value : fail();
     }
     case 'secrets': {
-      const items: unknown = typeof raw === 'string' ? [raw] : raw;
-      if (!Array.isArray(items) || items.length > LIMITS.secretsMax) return fail();
+      const given: unknown = typeof raw === 'string' ? [raw] : raw;
+      const items =
+        Array.isArray(given) && given.flatMap((item) => (typeof item === 'string' ? secretsIn(item) : [item]));
+      if (!items || items.length > LIMITS.secretsMax) return fail();
       if (items.includes(''))
         throw new OptionError(source, `${source}: the secret is empty; leave the option out to use none`);
       return items.every(isValidSecret) ? items : fail();
     }
   }
+}
+
+/** One secret a line, as in a file. A comma does not separate them, because a secret may contain one. */
+export function secretsIn(text: string): string[] {
+  if (!text.includes('\n')) return [text];
+  const lines = text.split('\n').flatMap((line) => line.trim() || []);
+  return lines.length === 0 ? [''] : lines;
 }
 
 /** Empty items, as after a last comma, are dropped. If there are no others, the text stays and is refused. */

@@ -5,7 +5,7 @@
  */
 
 import type { Duplex } from 'node:stream';
-import type { NodeOptions } from '../config/options.js';
+import type { NodeOptions, SecretOption } from '../config/options.js';
 import type { NodePorts, NodeState } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
 import { describeEvent } from '../core/events.js';
@@ -54,6 +54,16 @@ export interface Starter {
   readonly failover?: { readonly usesCookies: boolean } | undefined;
   /** Without it, the node keeps trying its seeds. */
   onRefused?(refusal: SeedRefusal): void;
+  /** Called by the constructor. The parts may be used once the node has started. */
+  takeReloadable?(parts: Reloadable): void;
+}
+
+export interface Reloadable {
+  /** An option that has secrets must keep at least one, and one that has none must get none. */
+  replaceSecrets(secrets: Pick<NodeOptions, SecretOption>): void;
+  /** These two resolve with whether there was a change. If they reject, the old values stay in use. */
+  reloadKeySet(): Promise<boolean>;
+  reloadCertificate(): Promise<boolean>;
 }
 
 /**
@@ -91,7 +101,8 @@ export class Node extends AppCalls {
   #log!: Log;
   #boundary!: Boundary;
   #context!: NodeContext;
-  #secrets!: readonly Uint8Array[];
+  /** The links read this list at each handshake, so a reload changes it in place. */
+  #secrets!: Uint8Array[];
   #disk: Disk | null = null;
   #sources: Sources | null = null;
   #failure: Error | null = null;
@@ -143,6 +154,11 @@ export class Node extends AppCalls {
     const webhooks = options.eventsUrl === '' ? undefined : new Webhooks(this, options, () => this.#context);
     this.#webhooks = webhooks;
     this.#unreached = new Unreached(this, () => this.#context, webhooks?.sendUnreached.bind(webhooks));
+    starter.takeReloadable?.({
+      replaceSecrets: (secrets) => this.#replaceSecrets(secrets),
+      reloadKeySet: () => this.#context.authenticator.reloadKeySet(),
+      reloadCertificate: () => this.#listeners.certificate.reload(),
+    });
   }
 
   get id(): NodeId {
@@ -248,6 +264,14 @@ export class Node extends AppCalls {
       await Promise.all([this.groupDesk.leave(), this.#listeners.finishRequests()]);
     }
     return this.#stop();
+  }
+
+  /** Open links to other nodes stay, so that the cluster does not split while only some nodes have reloaded. */
+  #replaceSecrets({ clusterSecret, apiKey, tokenSecret, eventsSecret }: Pick<NodeOptions, SecretOption>): void {
+    // the parts that call the app read their secret from the options for each call
+    Object.assign(this.options, { clusterSecret, apiKey, tokenSecret, eventsSecret });
+    this.#context.authenticator.replaceSecrets(this.options);
+    this.#secrets.splice(0, this.#secrets.length, ...linkSecrets(this.options));
   }
 
   // the core and its ports

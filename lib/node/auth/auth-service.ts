@@ -32,7 +32,8 @@ interface CachedIdentity {
 
 export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'authorize'>> {
   readonly #url: string;
-  readonly #apiKey: string;
+  /** A reload replaces the API key in them. */
+  readonly #options: Pick<NodeOptions, 'apiKey'>;
   readonly #warn: (text: string) => void;
   readonly #identities = new Map<string, CachedIdentity>();
   readonly #clientAddresses: ClientAddresses;
@@ -46,14 +47,11 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   readonly #waitingDecisions = new FairQueue<() => void, never>();
 
   /** `warn` logs a warning for operators. */
-  constructor(
-    { authUrl, apiKey, trustProxy }: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>,
-    warn: (text: string) => void,
-  ) {
-    this.#clientAddresses = new ClientAddresses(trustProxy, warn);
+  constructor(options: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>, warn: (text: string) => void) {
+    this.#clientAddresses = new ClientAddresses(options.trustProxy, warn);
     this.#warn = warn;
-    this.#url = authUrl;
-    this.#apiKey = apiKey[0] ?? '';
+    this.#url = options.authUrl;
+    this.#options = options;
   }
 
   readonly authenticate = (request: IncomingMessage): Promise<ClientIdentity | null> => {
@@ -81,7 +79,8 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
     channel: string,
     pattern?: AskedPattern,
   ): Promise<boolean> => {
-    const headers = this.#apiKey === '' ? {} : { authorization: `Bearer ${this.#apiKey}` };
+    const [apiKey] = this.#options.apiKey;
+    const headers = apiKey === undefined ? {} : { authorization: `Bearer ${apiKey}` };
     const askedAt = performance.now();
     await this.#waitToAsk(user);
     try {

@@ -50,7 +50,7 @@ export interface AuthenticatorPorts {
 }
 
 export class Authenticator {
-  readonly #keys: ApiKeys;
+  #keys: ApiKeys;
   readonly #tokens: Tokens | null;
   readonly #appGate: AppGate;
   readonly #ports: AuthenticatorPorts;
@@ -88,6 +88,20 @@ export class Authenticator {
   /** @throws OptionError */
   async start(): Promise<void> {
     await this.#tokens?.start();
+  }
+
+  /** Connections that depend on a removed secret end, unless they bring a new token. */
+  replaceSecrets({ apiKey, tokenSecret }: Pick<NodeOptions, 'apiKey' | 'tokenSecret'>): void {
+    const removed = new Set(this.#keys.ids);
+    this.#keys = new ApiKeys(apiKey);
+    for (const id of this.#keys.ids) removed.delete(id);
+    this.#ports.expiry.keysRemoved(removed);
+    this.#tokens?.replaceSecrets(tokenSecret);
+  }
+
+  /** Resolves with whether the keys have changed. */
+  async reloadKeySet(): Promise<boolean> {
+    return (await this.#tokens?.reloadKeySet()) ?? false;
   }
 
   stop(): void {

@@ -3,6 +3,7 @@
  * stops working soon after the issuer has removed it. While the issuer cannot be reached, the known keys stay valid for a day.
  */
 import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { createLocalJWKSet, JSONWebKeySet, JWSHeaderParameters } from 'jose';
 import { OptionError } from '../../config/options.js';
 import { decodeText, parseJsonText } from '../../config/text.js';
@@ -10,7 +11,7 @@ import { HalodError } from '../../wire/errors.js';
 import { readText } from '../read-text.js';
 
 export interface VerificationKey {
-  /** The thumbprint of the key, because an issuer may reuse a key's name for a new key; '' for a `tokenSecret`. */
+  /** The thumbprint of the key, because an issuer may reuse a key's name for a new key; for a `tokenSecret`, its `idOfSecret`. */
   readonly id: string;
   readonly key: CryptoKey;
 }
@@ -94,6 +95,16 @@ export class KeySet {
     return this.#reading;
   }
 
+  /** Like `refresh`, but rejects if that fails. Resolves with whether the keys have changed. */
+  async reload(): Promise<boolean> {
+    const before = this.#ids;
+    // a read that is under way may have begun before the change
+    await this.#reading;
+    await this.refresh();
+    if (this.#failure !== '') throw new Error(this.#failure);
+    return !isDeepStrictEqual(before, this.#ids);
+  }
+
   async #read(): Promise<void> {
     this.#triedAt = this.#ports.now();
     try {
@@ -129,7 +140,7 @@ export class KeySet {
     // an empty set is surely the issuer's mistake, and must not lock out all clients
     if (set.keys.length === 0) throw new Error('it holds no keys');
     const ids = new Set(await Promise.all(set.keys.map((jwk) => calculateJwkThumbprint(jwk).catch(() => ''))));
-    // '' stands for keys of an unknown type, which sign no tokens, but elsewhere for the node's own secret
+    // '' stands for keys of an unknown type, which sign no tokens
     ids.delete('');
     const removed = new Set([...this.#ids].filter((id) => !ids.has(id)));
     this.#ids = ids;

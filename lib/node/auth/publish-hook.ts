@@ -187,13 +187,16 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
 }
 
 /** `onPublish` for an app in any language. */
-function postingTo({ publishUrl, apiKey }: NodeOptions, warn: (text: string) => void): OnPublish {
-  const headers = { 'content-type': 'application/json', ...(apiKey[0] && { authorization: `Bearer ${apiKey[0]}` }) };
+function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublish {
+  const { publishUrl } = options;
   let openCalls = 0;
   const post = async (body: string): Promise<{ readonly response: Response; readonly text: string }> => {
     if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
     openCalls++;
     try {
+      // a reload may have replaced the key
+      const [apiKey] = options.apiKey;
+      const headers = { 'content-type': 'application/json', ...(apiKey && { authorization: `Bearer ${apiKey}` }) };
       const signal = AbortSignal.timeout(TIMEOUTS.appAnswerMs);
       const response = await fetch(publishUrl, { method: 'POST', headers, body, redirect: 'error', signal });
       const text = await readStart(response, ANSWER_CHARACTERS_MAX);

@@ -14,6 +14,7 @@ import { meantName } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { remember } from '../../wire/remember.js';
+import { idOfSecret } from './api-keys.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 import type { Rights } from './limited-key.js';
 
@@ -55,7 +56,7 @@ export type TokenOptions = Pick<
 export interface TokenPorts {
   /** Logs a warning for operators. */
   warn(text: string): void;
-  /** These keys were removed from the key set, so connections whose tokens they signed need new tokens. */
+  /** These secrets or keys of the key set were removed, so connections whose tokens they signed need new tokens. */
   keysRemoved(ids: ReadonlySet<string>): void;
 }
 
@@ -87,14 +88,16 @@ const WARNINGS_MAX = 20;
 /** Called once for each secret, because importing a key takes as long as checking a signature. */
 async function importSecret(secret: string): Promise<VerificationKey> {
   const hmac = { name: 'HMAC', hash: 'SHA-256' };
-  return { id: '', key: await subtle.importKey('raw', new TextEncoder().encode(secret), hmac, false, ['verify']) };
+  const key = await subtle.importKey('raw', new TextEncoder().encode(secret), hmac, false, ['verify']);
+  return { id: idOfSecret('token', secret), key };
 }
 
 export class Tokens {
   readonly #options: TokenOptions;
   readonly #ports: TokenPorts;
   readonly #warned = new Set<string>();
-  readonly #secrets: Promise<readonly VerificationKey[]>;
+  #secrets!: Promise<readonly VerificationKey[]>;
+  #secretIds: readonly string[] = [];
   readonly #keySet: KeySet | null;
   readonly #verified = new Map<string, Principal>();
   /** Checks in progress, by token, because a client may send many requests with the same token meanwhile. */
@@ -104,11 +107,8 @@ export class Tokens {
   constructor(options: TokenOptions, ports: TokenPorts) {
     this.#options = options;
     this.#ports = ports;
-    this.#secrets = Promise.all(options.tokenSecret.map(importSecret));
-    const onRemoved = (ids: ReadonlySet<string>): void => {
-      for (const [token, { keyId }] of this.#verified) if (ids.has(keyId)) this.#verified.delete(token);
-      ports.keysRemoved(ids);
-    };
+    this.replaceSecrets(options.tokenSecret);
+    const onRemoved = (ids: ReadonlySet<string>): void => this.#onRemoved(ids);
     const keySetPorts = { now: Date.now, warn: ports.warn, onRemoved };
     this.#keySet = options.tokenJwks === '' ? null : new KeySet(options.tokenJwks, keySetPorts);
   }
@@ -119,6 +119,24 @@ export class Tokens {
     if (keySet === null) return;
     await keySet.start();
     this.#refreshTimer = setInterval(() => void keySet.refresh(), KEY_SET_TIMES.refreshMs).unref();
+  }
+
+  replaceSecrets(secrets: readonly string[]): void {
+    const removed = new Set(this.#secretIds);
+    this.#secrets = Promise.all(secrets.map(importSecret));
+    this.#secretIds = secrets.map((secret) => idOfSecret('token', secret));
+    for (const id of this.#secretIds) removed.delete(id);
+    if (removed.size > 0) this.#onRemoved(removed);
+  }
+
+  /** Resolves with whether the keys have changed. */
+  async reloadKeySet(): Promise<boolean> {
+    return (await this.#keySet?.reload()) ?? false;
+  }
+
+  #onRemoved(ids: ReadonlySet<string>): void {
+    for (const [token, { keyId }] of this.#verified) if (ids.has(keyId)) this.#verified.delete(token);
+    this.#ports.keysRemoved(ids);
   }
 
   stop(): void {
@@ -149,8 +167,11 @@ export class Tokens {
       const keySet = this.#keySet;
       let principal: Principal | null = null;
       // the two kinds of algorithms never share a key, so that a public key is never used as an HMAC secret
-      if (keySet === null || header.alg === 'HS256') principal = await this.#checkWith(await this.#secrets, token);
-      else {
+      if (keySet === null || header.alg === 'HS256') {
+        principal = await this.#checkWith(await this.#secrets, token);
+        // the secret may have been removed during the check
+        if (principal !== null && !this.#secretIds.includes(principal.keyId)) principal = null;
+      } else {
         const keys = await keySet.keysFor(header);
         principal = await this.#checkWith(keys, token);
         // without a key id, only the signature shows that the issuer has a new key
