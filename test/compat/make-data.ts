@@ -34,11 +34,23 @@ const CHANNELS = [
   'reused',
   'edited',
   'ended',
+  'order:1',
 ];
 const REPEATS = [
   { message: { channel: 'reused', id: 'a', data: 'a third time' } },
   { message: { channel: 'deleted', id: 'a', data: 'again' }, code: 'deleted' },
   { message: { channel: 'keys-beyond-history', key: 'kept', data: 'other', ifAbsent: true }, code: 'exists' },
+];
+
+const GROUPS = [
+  { name: 'billing', choice: { match: 'order:*' }, done: 2 },
+  { name: 'mail', choice: { channels: ['order:1'] }, done: 0 },
+];
+const ORDERS = ['first', 'second', 'third', 'fourth'];
+const REVOKED = [
+  { kind: 'user', subject: 'mallory', channel: '' },
+  { kind: 'token', subject: 'stolen', channel: '' },
+  { kind: 'kick', subject: 'trudy', channel: 'room:1' },
 ];
 
 const commit = (): string => execFileSync('git', ['rev-parse', '--short=8', 'HEAD'], { cwd: ROOT }).toString().trim();
@@ -100,6 +112,28 @@ async function fillEdits(node: StoringNode): Promise<void> {
   await remove(node, 'edited/deleted');
 }
 
+async function fillGroups(node: StoringNode): Promise<void> {
+  const headers = { 'content-type': 'application/json' };
+  for (const { name, choice } of GROUPS)
+    await succeed(call(node, `/v1/groups/${name}`, { method: 'PUT', headers, body: JSON.stringify(choice) }));
+  await publishAt(
+    node,
+    ORDERS.map((id) => ({ channel: 'order:1', id, data: id })),
+  );
+  for (const { name, done } of GROUPS) {
+    for (let i = 0; i < done; i++) {
+      const { receipt } = (await post(node, `/v1/groups/${name}/next`, { limit: 1 })).body;
+      await succeed(post(node, `/v1/groups/${name}/ack`, { receipt }));
+    }
+  }
+}
+
+async function revoke(node: StoringNode): Promise<void> {
+  await succeed(post(node, '/v1/revoke', { user: 'mallory' }));
+  await succeed(post(node, '/v1/revoke', { id: 'stolen' }));
+  await succeed(post(node, '/v1/kick', { user: 'trudy', channel: 'room:1', for: '30d' }));
+}
+
 /** The client stays until the nodes have stopped. */
 async function bindKey(node: StoringNode): Promise<void> {
   const client = connect(node.url, { user: BOUND.user });
@@ -119,12 +153,13 @@ async function fill(node: StoringNode): Promise<void> {
   await publish({ channel: 'reused', id: 'a', data: 'again' }, { channel: 'reused', id: 'c', data: 'new' });
   await publish({ channel: 'cleared', data: 'after' }, { channel: 'named', data: 1, as: 'alice' });
   await publish({ channel: 'ended', data: 1 }, { channel: 'ended', data: 2, end: true });
-  await succeed(post(node, '/v1/revoke', { user: 'mallory' }));
+  await revoke(node);
   const numbering = publisher([node.url]);
   for (const data of ['text', new Uint8Array([0, 1, 255]), 3]) await numbering.publish('numbered', data);
   await numbering.close();
   await fillKeys(node);
   await fillEdits(node);
+  await fillGroups(node);
 }
 
 async function describe(nodes: readonly StoringNode[]): Promise<StoredSet> {
@@ -139,6 +174,8 @@ async function describe(nodes: readonly StoringNode[]): Promise<StoredSet> {
     refuses: ['ended', 'keys-ended'],
     states: Object.fromEntries(states),
     repeats: REPEATS,
+    groups: Object.fromEntries(GROUPS.map(({ name, done }) => [name, ORDERS.slice(done)])),
+    revoked: REVOKED,
   };
 }
 

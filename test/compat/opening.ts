@@ -9,7 +9,7 @@ import { journalFilesIn } from '../../lib/node/store/directory.js';
 import { run } from '../cli/running.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { until } from '../node/running.js';
-import { assertHolds, openStored, type Unpacked, unpack } from './stored.js';
+import { assertHolds, assertRevoked, openStored, type Unpacked, unpack } from './stored.js';
 
 export const testWithTar = testsThatNeed(findProgram('tar'), 'install tar');
 
@@ -24,6 +24,7 @@ export function testSingleNodes(archive: string): void {
           const node = await openStored(t, stored, { data });
           t.like(node, { id: set.ids[0], restored: { damaged: 0 } });
           await assertHolds(t, node, set);
+          assertRevoked(t, node, set);
           await untilRewritten(data);
           await node.close();
         }

@@ -21,6 +21,7 @@ export const RELEASES: readonly Release[] = [
   // the only release that shares its version with another
   { commit: '532e2758', version: '1.0.0-rc.1', format: 2, wire: 1 },
   { commit: '9ae78eb6', version: '1.0.0-rc.2', format: 3, wire: 2 },
+  { commit: 'b7056732', version: '1.0.0-rc.3', format: 4, wire: 3 },
 ];
 
 export const LAST_RELEASE = RELEASES.at(-1)!;

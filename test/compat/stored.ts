@@ -50,6 +50,9 @@ export interface StoredSet {
   readonly states?: Readonly<Record<string, unknown>>;
   /** Messages that store nothing when they are published again, with the error that they get, if any. */
   readonly repeats?: readonly { readonly message: object; readonly code?: string }[];
+  /** The ids of the messages that wait in each group. Releases before 1.0.0-rc.3 have neither this field nor the next. */
+  readonly groups?: Readonly<Record<string, readonly string[]>>;
+  readonly revoked?: readonly { readonly kind: string; readonly subject: string; readonly channel: string }[];
 }
 
 export interface StoredData {
@@ -134,6 +137,20 @@ export async function assertHolds(t: ExecutionContext, node: { readonly url: str
   }
   for (const channel of set.refuses)
     t.like(await post(node, '/v1/publish', { channel, data: 'too late' }), { body: { error: { code: 'ended' } } });
+  for (const [name, ids] of Object.entries(set.groups ?? {})) t.deepEqual(await waitingIn(node, name), ids, name);
+}
+
+/** Takes a batch of the group, and returns it undone. */
+async function waitingIn(node: { readonly url: string }, group: string): Promise<unknown> {
+  const { body } = await post(node, `/v1/groups/${group}/next`, {});
+  await post(node, `/v1/groups/${group}/ack`, { receipt: body.receipt, done: [] });
+  return body.messages?.map(({ id }: { id: string }) => id) ?? body;
+}
+
+export function assertRevoked(t: ExecutionContext, { core }: Node, { revoked }: StoredSet): void {
+  if (revoked === undefined) return;
+  const inForce = core.revocations.all.map(({ kind, subject, channel }) => ({ kind, subject, channel }));
+  t.deepEqual(new Set<object>(inForce), new Set(revoked));
 }
 
 /** A checksum for each file of a directory, by name. */

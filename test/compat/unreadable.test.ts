@@ -154,7 +154,7 @@ test('restore refuses a later backup, and a later directory, with both versions 
 });
 
 testWithTar('a directory of an earlier release is closed to it from the first start on', async (t) => {
-  for (const archive of ['a4e7996', '532e2758', '9ae78eb6']) {
+  for (const archive of ['a4e7996', '532e2758', '9ae78eb6', 'b7056732']) {
     const stored = await unpack(t, join(ARCHIVES, `${archive}.tgz`));
     const data = join(stored.folder, 'killed');
     const node = await openStored(t, stored, { data });
