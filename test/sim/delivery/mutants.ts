@@ -132,6 +132,33 @@ export const DELIVERY_MUTANTS: readonly DeliveryMutant[] = [
     quick: true,
   },
   {
+    name: 'a copy in the same zone is enough for a commit',
+    edit: { file: 'core/channel/delivery', find: 'otherZones.committableUpTo(log)', replace: 'log.end' },
+    scenarios: ['other-zone-slow'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: "a node in the owner's zone answers the publishes that it has forwarded",
+    edit: {
+      file: 'core/channel/copies',
+      find: 'otherZones.areRequired ? otherZones.reaches(peer.id) : peer.id === forwarder',
+      replace: 'otherZones.reaches(peer.id) || peer.id === forwarder',
+    },
+    scenarios: ['other-zone-slow'],
+    profiles: [],
+    seedsMax: 0,
+    quick: true,
+  },
+  {
+    name: 'an owner waits forever for a zone that only other nodes reach',
+    edit: { file: 'core/channel/other-zones', find: '< this.#options.leaseMs', replace: '< Infinity' },
+    scenarios: ['owner-without-zone'],
+    profiles: [],
+    seedsMax: 0,
+  },
+  {
     name: 'a new copy does not learn which messages retention has removed',
     edit: {
       file: 'core/channel/gone',

@@ -37,6 +37,7 @@ export interface DeliveryNodeOptions {
   readonly channels: ChannelsOptions;
   readonly timing: MembershipTiming;
   readonly seeds: readonly string[];
+  readonly zone?: string;
   readonly sessionsPerSecond: number;
   /** Whether the node keeps a journal on the disk of its host. */
   readonly journal?: boolean;
@@ -109,7 +110,7 @@ export class DeliveryNodeProgram implements Program {
           generation: this.generation,
           url: ports.url,
           weight: 1,
-          zone: '',
+          zone: options.zone ?? '',
           version: '1.0.0',
           seeds: options.seeds.filter((url) => url !== ports.url),
           timing: options.timing,

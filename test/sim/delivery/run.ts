@@ -23,6 +23,7 @@ import { CLIENTS_START_MS } from './scenario.js';
 import { StreamProgram } from './stream-program.js';
 import type { DeliveryScenario, DeliveryViolation } from './types.js';
 import { VISITED_PREFIX, Visitors } from './visitors.js';
+import { ZoneChecker } from './zones.js';
 
 export interface DeliveryOutcome {
   readonly scenario: DeliveryScenario;
@@ -92,6 +93,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
   const eventCounts = new Map<string, number>();
   const { nodes, clients } = scenario;
   const checker = new HistoryChecker(checkOptionsOf(scenario));
+  const zoneChecker = scenario.zones && new ZoneChecker(scenario.zones, scenario);
   const historyMax = scenario.channels.history.messages;
   const hosts = nodes + clients.length;
   let isPublishing = true;
@@ -101,6 +103,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
     observer.onEvent?.(event);
     observer.history?.push(event);
     checker.on(event);
+    zoneChecker?.on(event);
     if (body.kind === 'pub-ok') historyReads.onAcknowledged(body.ch);
   };
   const urls = Array.from({ length: nodes }, (_, i) => `http://10.0.0.${i}:7400`);
@@ -127,6 +130,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
             channels: scenario.channels,
             timing: TIMINGS.local,
             seeds: urls,
+            zone: scenario.zones?.[ports.host] ?? '',
             sessionsPerSecond: 200,
             journal: scenario.journal ?? false,
             log: (host, topic, text) => {
@@ -137,6 +141,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
             onStored: (entry) => {
               if (entry.channel.startsWith(VISITED_PREFIX) || entry.channel.startsWith(KEYED_PREFIX)) return;
               const [p, n] = nameOf(entry);
+              zoneChecker?.onStored(ports.host, { ch: entry.channel, p, n }, world.now);
               record({ kind: 'stored', ch: entry.channel, p, n, at: `${entry.logId}.${entry.s.toString(36)}` });
             },
             onDelete: (ch) => {
@@ -192,6 +197,7 @@ function runOnce(scenario: DeliveryScenario, observer: DeliveryObserver): Delive
   } catch (error) {
     violations.push({ rule: 'crash', what: error instanceof Error ? (error.stack ?? error.message) : String(error) });
   }
+  violations.push(...(zoneChecker?.violations ?? []));
   const verdict = checker.finish();
   for (const { kind, detail } of verdict.violations) {
     if (!scenario.losesFrames || !EXCUSED_IF_FRAMES_ARE_LOST.has(kind)) violations.push({ rule: kind, what: detail });

@@ -24,6 +24,7 @@ import {
   splits,
 } from './random-faults.js';
 import type { DeliveryScenario } from './types.js';
+import { ZONE_FAULTS_END_AT, ZONE_LAYOUTS, zoneFaults } from './zones.js';
 
 export const DELIVERY_PROFILES = [
   ...CROWDED_PROFILES,
@@ -38,6 +39,7 @@ export const DELIVERY_PROFILES = [
   'outage',
   'arrivals',
   'keys',
+  'zones',
 ] as const;
 export type DeliveryProfile = (typeof DELIVERY_PROFILES)[number];
 
@@ -60,6 +62,7 @@ export function makeDeliveryScenario(seed: number, profile: DeliveryProfile): De
   if (isCrowded(profile)) return makeCrowded(seed, profile);
   if (profile === 'arrivals') return withArrivals(seed);
   if (profile === 'keys') return withKeys(seed);
+  if (profile === 'zones') return withZones(seed);
   // streams 5 and 6 of random numbers are independent, so a change to the HTTP clients does not affect the rest
   const random = new SeededRandom(seed, 5);
   const nodes = random.pick(NODE_COUNTS[profile] ?? [2, 3, 3, 3, 5, 5]);
@@ -115,6 +118,24 @@ function withKeys(seed: number): DeliveryScenario {
       window: 1 + i,
     })),
     expectsGaps: true,
+  };
+}
+
+/** A cluster in several zones, of which one is lost. */
+function withZones(seed: number): DeliveryScenario {
+  const base = makeDeliveryScenario(seed, 'quiet');
+  const random = new SeededRandom(seed, 7);
+  const zones = random.pick(ZONE_LAYOUTS);
+  const copies = random.pick([2, 3]);
+  const acks = copies === 3 && zones.length > 4 && random.chance(0.5) ? 3 : 2;
+  return {
+    ...base,
+    profile: 'zones',
+    nodes: zones.length,
+    zones,
+    channels: { ...base.channels, copies, acks },
+    faults: zoneFaults(zones, random),
+    faultsEndAt: ZONE_FAULTS_END_AT,
   };
 }
 

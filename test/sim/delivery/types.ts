@@ -8,6 +8,8 @@ export interface DeliveryScenario {
   readonly profile: string;
   /** Hosts 0 to nodes − 1 run nodes, the others clients. */
   readonly nodes: number;
+  /** The zone of each node. By default no node has one. */
+  readonly zones?: readonly string[];
   readonly slots: number;
   readonly channels: ChannelsOptions;
   readonly clients: readonly ClientPlan[];

@@ -8,6 +8,7 @@ import { MERGES } from './merges.js';
 import { PARTITIONS } from './partitions.js';
 import type { ScriptedScenario } from './standard.js';
 import { UNSTORED } from './unstored.js';
+import { ZONE_SCENARIOS } from './zones.js';
 
 /**
  * Some cases are tested elsewhere, because here each host has its own key and all run the same program: two processes with one
@@ -22,6 +23,7 @@ export const SCENARIOS: readonly ScriptedScenario[] = [
   ...MERGES,
   ...HISTORIES,
   ...UNSTORED,
+  ...ZONE_SCENARIOS,
 ];
 
 /**

@@ -114,9 +114,9 @@ export function breakLinks(at: number, some: readonly number[], others: readonly
 }
 
 /** The hosts of all nodes in the order in which they would own the channel: owner, copies, then the rest. */
-export function ownerOrder(channel: string, nodes = 5, copies = 3): number[] {
+export function ownerOrder(channel: string, nodes = 5, copies = 3, zones: readonly string[] = []): number[] {
   const ids = Array.from({ length: nodes }, (_, host) => idOfNumber(host));
-  const members: TableMember[] = ids.map((id) => ({ id, weight: 1, zone: '', live: true }));
+  const members: TableMember[] = ids.map((id, host) => ({ id, weight: 1, zone: zones[host] ?? '', live: true }));
   members.sort((a, b) => (a.id < b.id ? -1 : 1));
   const table = buildTable({ slots: SLOTS, copies, loadTolerance: 0 }, members);
   return table.orderOf(table.slotOf(channel)).map((id) => ids.indexOf(id));
