@@ -49,4 +49,18 @@ export class Authority {
     await run('openssl', ['x509', '-req', ...signer, '-extfile', path('ext'), '-in', path('csr'), '-out', path('pem')]);
     return { tlsCert: path('pem'), tlsKey: path('key') };
   }
+
+  /** Like `issue`, but valid between these days from now, which only `openssl ca` can do in all versions. */
+  async issueForDays(name: string, from: number, to: number): Promise<CertificateFiles> {
+    const files = await this.issue(name);
+    const config = 'database=index\nserial=serial\nnew_certs_dir=.\ndefault_md=sha256\npolicy=any\n[any]\nCN=supplied';
+    for (const [file, text] of Object.entries({ config: `[test]\n${config}\n`, index: '', serial: '01\n' }))
+      await writeFile(join(this.directory, file), text);
+    const dateOf = (days: number): string =>
+      new Date(Date.now() + days * 86_400_000).toISOString().replace(/[-:T]|\.\d+/g, '');
+    const signer = ['-config', 'config', '-name', 'test', '-cert', this.file, '-keyfile', 'ca.key'];
+    const content = ['-startdate', dateOf(from), '-enddate', dateOf(to), '-in', `${name}.csr`, '-out', files.tlsCert];
+    await run('openssl', ['ca', '-batch', '-notext', ...signer, ...content], { cwd: this.directory });
+    return files;
+  }
 }
