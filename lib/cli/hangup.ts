@@ -1,4 +1,5 @@
 /** SIGHUP, which by default ends a process. The commands that run nodes take it as a request to reload. */
+import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
 let handler: (() => void) | undefined;
@@ -6,13 +7,17 @@ let isPending = false;
 
 /** From now on SIGHUP does not end the process. One that arrives before `onHangup` waits for it. */
 export function holdHangups(): void {
-  const terminals = [1, 2].filter((fd) => isatty(fd));
+  const terminals = [0, 1, 2].filter((fd) => isatty(fd));
+  // Node.js aborts at its exit if it cannot restore the settings of a terminal that is gone
+  process.once('exit', () => {
+    for (const fd of terminals) if (!isatty(fd)) closeSync(fd);
+  });
   let hasLostTerminal = false;
   process.on('SIGHUP', () => {
     // both the shell and the kernel may report it, and a second SIGTERM would cut the drain short
     if (hasLostTerminal) return;
     // a node must not be left behind when the window in which it runs is closed
-    hasLostTerminal = terminals.some((fd) => !isatty(fd));
+    hasLostTerminal = terminals.some((fd) => fd > 0 && !isatty(fd));
     if (hasLostTerminal) process.kill(process.pid, 'SIGTERM');
     else if (handler === undefined) isPending = true;
     else handler();
