@@ -1,9 +1,8 @@
 /** Derives the options of the core and of the links from those of the node. */
-import { createHash } from 'node:crypto';
 import { readChannelPatterns } from '../config/channel-rules.js';
 import { nodeUrlOf } from '../config/node-url.js';
 import type { NodeOptions } from '../config/options.js';
-import { CHANNELS_DEFAULTS, type ChannelRule, type ChannelsOptions } from '../core/channel/options.js';
+import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../core/channel/options.js';
 import { type MembershipOptions, TIMINGS } from '../core/membership/options.js';
 import type { CoreOptions } from '../core/parts.js';
 import { HISTORY_SHARE, SCALING_TIMES, type ScalingOptions } from '../core/scaling/options.js';
@@ -15,6 +14,7 @@ import type { Identity } from './identity.js';
 import { connectionLimits, descriptorLimit } from './limits/descriptors.js';
 import type { LocalNode } from './links/handshake.js';
 import { stretchSecrets } from './links/link-cipher.js';
+import { channelRules, policyOf } from './settings/policy.js';
 import { VERSION } from './version.js';
 
 /** The cluster asks for more nodes at this share of the clients that file descriptors allow, before any are refused. */
@@ -67,16 +67,6 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
   };
 }
 
-/** If a rule keeps more messages than `history` but does not set `historyBytes`, its limit in bytes grows in proportion. */
-function channelRules({ channels, history, historyBytes, historyAgeMs }: NodeOptions): ChannelRule[] {
-  return readChannelPatterns(channels).map((rule) => {
-    const messages = rule.history ?? history;
-    const bytes = rule.historyBytes ?? Math.max(historyBytes, Math.ceil((historyBytes / history) * messages));
-    const limits = { messages, bytes, ageMs: rule.historyAge ?? historyAgeMs };
-    return { pattern: rule.pattern, history: limits, hasPresence: rule.presence ?? true };
-  });
-}
-
 function keyLimits({ channels, keys }: NodeOptions): ChannelsOptions['keyLimits'] {
   return [...readChannelPatterns(channels), { pattern: '*' }].map((rule) => ({ keys, ...rule }));
 }
@@ -111,9 +101,7 @@ export function localNode(
   secrets: readonly Uint8Array[],
   hasKeys: () => boolean = () => false,
 ): LocalNode {
-  const { cluster, slots, copies, acks, clusterSecret, history, historyBytes, historyAgeMs } = options;
-  const limits = JSON.stringify([history, historyBytes, historyAgeMs, channelRules(options)]);
-  const retention = createHash('sha256').update(limits).digest('base64url');
+  const { cluster, slots, copies, acks, clusterSecret } = options;
   const settings = {
     wire: WIRE_VERSIONS.wire,
     get oldestWire(): number {
@@ -125,7 +113,7 @@ export function localNode(
     copies,
     acks,
     table: TABLE_VERSION,
-    retention,
+    retention: policyOf(options).digest,
   };
   return { identity, settings, url, secrets, isEncrypted: clusterSecret.length > 0 };
 }

@@ -85,7 +85,7 @@ export interface Hello {
  * previous release, so that a cluster can be upgraded node by node. Each change of a message between nodes raises `wire`, and
  * the new form is sent only to nodes that know it.
  */
-export const WIRE_VERSIONS = { wire: 3, oldestWire: 1 } as const;
+export const WIRE_VERSIONS = { wire: 4, oldestWire: 1 } as const;
 /** A node that has stored a key or an edit links only with nodes of at least this version. */
 export const WIRE_WITH_KEYS = 2;
 /** Nodes of this version or a later one read the parts `census`, `survivors` and `ids` of a push. */
@@ -106,10 +106,7 @@ export interface ClusterSettings {
   readonly acks: number;
   /** Version of the algorithm that computes the table, because another version would compute another table. */
   readonly table: number;
-  /**
-   * A digest of the history limits. It may differ, for example while a rolling restart changes them. Then the shorter history
-   * applies, and nodes log a warning.
-   */
+  /** A digest of the history limits, which may differ. Since wire version 4, the limits themselves follow (announcement.ts). */
   readonly retention: string;
 }
 

@@ -261,6 +261,7 @@ test('a member cannot stop a node by falsely claiming that a later process of th
     onIdentified: () => null,
     onReady: () => refusal,
     onFrame: () => undefined,
+    onAnnouncement: () => undefined,
     onEnd: () => undefined,
     onAwaitingAnswer: () => undefined,
   };

@@ -14,7 +14,7 @@ import type { IdIndex } from '../memory/id-index.js';
 import type { Segments } from '../memory/segments.js';
 import { ChannelPart } from './channel-part.js';
 import type { ParentSlot, SlotLog } from './log.js';
-import type { HistoryLimits } from './options.js';
+import type { KeptLimits } from './longest-limits.js';
 import { NO_STAMP, Producers } from './producers.js';
 import { rateAt, windowOf } from './rate.js';
 
@@ -37,7 +37,7 @@ const COMPACT_AT = 64;
 export class Channel {
   readonly name: string;
   readonly slot: ParentSlot;
-  readonly limits: HistoryLimits;
+  #limits: KeptLimits;
   /** Only `SelectionIndex` (../patterns/selection.ts) reads and sets it. */
   selectionsChecked = 0;
   /** Addresses of the entries in the channel's order. Those before `#start` were removed. */
@@ -77,11 +77,19 @@ export class Channel {
   /** Starts as a number, or V8 would create an object for each value. */
   #lastEntryAt = 0;
 
-  constructor(name: string, slot: ParentSlot, limits: HistoryLimits, now: number) {
+  constructor(name: string, slot: ParentSlot, limits: KeptLimits, now: number) {
     this.name = name;
     this.slot = slot;
-    this.limits = limits;
+    this.#limits = limits;
     this.#lastEntryAt = now;
+  }
+
+  get limits(): KeptLimits {
+    return this.#limits;
+  }
+
+  setLimits(limits: KeptLimits): void {
+    this.#limits = limits;
   }
 
   /** Number of entries held. */

@@ -17,6 +17,7 @@ import { FormerSlots } from './former-slots.js';
 import { Journal } from './journal.js';
 import { KeyUpkeep } from './key-upkeep.js';
 import { Lease } from './lease.js';
+import { LimitChanges } from './limit-changes.js';
 import type { ChannelsOptions } from './options.js';
 import { Owner } from './owner.js';
 import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
@@ -49,6 +50,7 @@ export class Channels {
   readonly store: ChannelStore;
   readonly copies: Copies;
   readonly lease: Lease;
+  readonly limitChanges: LimitChanges;
   readonly #ports: ChannelsPorts;
   readonly #delivery: Delivery;
   readonly #owner: Owner;
@@ -95,6 +97,7 @@ export class Channels {
     this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
     this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
     this.#retention = new Retention(this.store, ports);
+    this.limitChanges = new LimitChanges(this.store, ports);
     this.#delivery = new Delivery(this.store, this.copies, this.#retention, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
@@ -122,8 +125,10 @@ export class Channels {
         damaged++;
       }
       this.#retention.trim(now);
+      this.limitChanges.makeRoom(Number.POSITIVE_INFINITY);
       this.#eviction.keepUp();
     }
+    this.limitChanges.onRestored(now);
     // the time since the last sweep is so long that this one checks all channels
     this.#retention.sweep(Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
@@ -350,6 +355,7 @@ export class Channels {
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);
     this.#retention.trim(now);
+    this.limitChanges.makeRoom();
     this.#eviction.keepUp();
     // the roster has to see the user before a short visit ends, or the user would only seem to be missing
     for (const { channel, user } of this.#owner.takeBound()) this.#ports.presenceOf(channel, user, now, now);

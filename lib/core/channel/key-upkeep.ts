@@ -178,7 +178,10 @@ export class KeyUpkeep {
 
   *#removeExpired(keys: Keys): Generator<number, void> {
     yield COST.check;
-    const hasExpired = (version: string): boolean => this.#ageOf(stampOfVersion(version)) >= keys.limits.keyAge!;
+    const hasExpired = (version: string): boolean => {
+      const [ageMs, ownMs] = [this.#ageOf(stampOfVersion(version)), keys.limits.keyAge!];
+      return ageMs >= ownMs && ageMs >= this.#store.limits.keyAgeMsOf(keys.channel, ownMs);
+    };
     const { oldestVersion, channel } = keys;
     if (oldestVersion === null || !hasExpired(oldestVersion) || !this.#ports.isReadable(channel)) return;
     keys.forgetOldestVersion();

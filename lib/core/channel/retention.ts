@@ -78,7 +78,7 @@ export class Retention {
       const channel = next.value;
       while (
         this.#store.mayRemoveFirst(channel) &&
-        this.#isFirstOlderThan(channel.limits.ageMs, channel, this.#ports.slices.now)
+        this.#isFirstOlderThan(channel.limits.keptMs, channel, this.#ports.slices.now)
       ) {
         this.#store.removeFirst(channel, 'age', this.#ports.slices.now);
         yield COST.check;
@@ -95,7 +95,7 @@ export class Retention {
    */
   removeLongExpired(channel: Channel, now: number): boolean {
     const { length, limits } = channel;
-    while (this.#isFirstOlderThan(limits.ageMs + this.#store.options.idTtlMs, channel, now))
+    while (this.#isFirstOlderThan(limits.keptMs + this.#store.options.idTtlMs, channel, now))
       this.#store.removeFirst(channel, 'age', now, true);
     return channel.length < length;
   }

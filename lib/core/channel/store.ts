@@ -23,7 +23,8 @@ import { Entries } from './entries.js';
 import { KeyStore } from './key-store.js';
 import { keptNameOf } from './keys.js';
 import { SlotLog, type Writer } from './log.js';
-import { type ChannelsOptions, longestAgeMs, ruleOf } from './options.js';
+import { LongestLimits } from './longest-limits.js';
+import type { ChannelsOptions } from './options.js';
 import type { ChannelsPorts } from './ports.js';
 import { SlotState } from './slot.js';
 
@@ -54,6 +55,7 @@ export interface StorePorts extends Pick<ChannelsPorts, 'slotOf' | 'timeAt' | 's
 
 export class ChannelStore {
   readonly options: ChannelsOptions;
+  readonly limits: LongestLimits;
   readonly entries = new Entries();
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
@@ -85,6 +87,7 @@ export class ChannelStore {
 
   constructor(options: ChannelsOptions, ports: StorePorts) {
     this.options = options;
+    this.limits = new LongestLimits(options);
     this.#ports = ports;
     this.#slotsByNumber = new Array(options.slots);
     this.closed = new ClosedStamps(options.slots);
@@ -179,7 +182,7 @@ export class ChannelStore {
     if (this.#ports.slotOf(name) !== slot.number) {
       throw new Contradiction(`channel ${name} arrived in slot ${slot.number}, but belongs to another`);
     }
-    const channel = new Channel(name, slot, ruleOf(this.options, name).history, now);
+    const channel = new Channel(name, slot, this.limits.of(name), now);
     this.#channels[slot.number % CHANNEL_MAPS] ??= new Map();
     this.#channels[slot.number % CHANNEL_MAPS]!.set(name, channel);
     this.#channelCount++;
@@ -379,8 +382,8 @@ export class ChannelStore {
 
   // removing entries
 
-  isOverLimit(channel: Channel): boolean {
-    const { limits, slot } = channel;
+  isOverLimit(channel: Channel, limits = channel.limits): boolean {
+    const { slot } = channel;
     const messages = limits.messages === 0 && !slot.isServed ? MESSAGES_ON_COPIES : limits.messages;
     // with a history of 1, the end of a channel must not push out its last value
     const room = messages > 0 && channel.endsWithoutContent ? messages + 1 : messages;
@@ -523,7 +526,7 @@ export class ChannelStore {
   /** Forgets old ids, and channels that were evicted long ago. */
   tick(now: number): void {
     this.deduplicator.tick(now);
-    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, longestAgeMs(this.options));
+    const keptMs = Math.max(EVICTED_KEPT_MS_MIN, this.limits.longestAgeMs);
     this.evictedNames.setPeriod(Math.floor(this.#ports.timeAt(now) / keptMs));
   }
 

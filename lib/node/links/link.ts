@@ -4,8 +4,22 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { RawData, WebSocket } from 'ws';
+import {
+  ANNOUNCEMENT_MARK,
+  type Announcement,
+  decodeAnnouncement,
+  encodeAnnouncement,
+  WIRE_WITH_ANNOUNCEMENTS,
+} from '../../wire/announcement.js';
 import { CLOSE } from '../../wire/errors.js';
-import { HandshakeError, type Refusal, type RefusalCode, type Role, refusalReason } from '../../wire/handshake.js';
+import {
+  HandshakeError,
+  joinBytes,
+  type Refusal,
+  type RefusalCode,
+  type Role,
+  refusalReason,
+} from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
 import { escapeControls } from '../log.js';
 import { binaryHead } from '../transports/frames.js';
@@ -39,6 +53,7 @@ export interface LinkOwner {
   /** The handshake is complete. Return a refusal to reject the link. */
   onReady(link: PeerLink, peer: LinkPeer): Refusal | null;
   onFrame(link: PeerLink, bytes: Uint8Array): void;
+  onAnnouncement(link: PeerLink, announcement: Announcement): void;
   /** The link has sent something, so the owner should check later whether an answer came. */
   onAwaitingAnswer(): void;
   /** Called exactly once. */
@@ -146,6 +161,14 @@ export class PeerLink {
     }
   }
 
+  /** An announcement is encrypted even if other frames are not, because it has digests of secrets. */
+  announce(announcement: Announcement): void {
+    if (!this.isUp || this.peer!.wire < WIRE_WITH_ANNOUNCEMENTS) return;
+    const bytes = encodeAnnouncement(announcement);
+    const frame = joinBytes(Uint8Array.of(ANNOUNCEMENT_MARK), this.#isEncrypted ? bytes : this.#cipher!.seal(bytes));
+    this.#send(this.#isEncrypted ? this.#cipher!.seal(frame) : frame);
+  }
+
   ping(): void {
     if (this.#socket.readyState === this.#socket.OPEN) this.#socket.ping();
   }
@@ -249,7 +272,18 @@ export class PeerLink {
     if (!isBinary) return this.reject({ code: 'protocol', text: 'messages between nodes must be binary' });
     const opened = this.#isEncrypted ? this.#cipher!.open(data) : data;
     if (opened === null) return this.reject({ code: 'protocol', text: 'could not decrypt a frame' });
+    if (opened[0] === ANNOUNCEMENT_MARK) return this.#onAnnouncement(opened.subarray(1));
     this.#owner.onFrame(this, this.peer!.wire === 1 ? frameFromV1(opened) : opened);
+  }
+
+  #onAnnouncement(bytes: Uint8Array): void {
+    let announcement: Announcement;
+    try {
+      announcement = decodeAnnouncement(this.#isEncrypted ? bytes : (this.#cipher!.open(bytes) ?? new Uint8Array(0)));
+    } catch {
+      return this.reject({ code: 'protocol', text: 'an announcement of settings cannot be read' });
+    }
+    this.#owner.onAnnouncement(this, announcement);
   }
 
   #timeOut(): void {

@@ -9,6 +9,7 @@ import type { LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { WebSocket } from 'ws';
 import type { DialFailure, LinkDownReason } from '../../core/membership/types.js';
+import type { Announcement } from '../../wire/announcement.js';
 import { PEER_SUBPROTOCOL, type Refusal } from '../../wire/handshake.js';
 import type { Generation, NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -38,6 +39,9 @@ export interface PeerLinksPorts {
   /** The number of live members that have the URL of this one, itself included; 0 if it is not live. */
   countAtUrlOf(peer: NodeId): number;
   onFrame(peer: NodeId, bytes: Uint8Array): void;
+  /** What each new link begins with. Absent if this side has no settings to announce. */
+  announcement?(): Announcement;
+  onAnnouncement?(peer: LinkPeer, announcement: Announcement): void;
   /** This node sent the peer something a while ago, and has received nothing since. */
   onQuiet(peer: NodeId): void;
   /** Another process, with this `generation`, has proved that it has this node's key. */
@@ -148,6 +152,11 @@ export class PeerLinks implements LinkOwner {
     if (waiting.bytes > WAITING_BYTES_MAX) waiting.link?.terminate();
   }
 
+  /** Sends this node's settings again to all linked peers. */
+  announce(announcement: Announcement): void {
+    for (const link of this.#up.values()) link.announce(announcement);
+  }
+
   dial(seed: string): void {
     if (!this.#stopped) this.#seeds.dial(seed);
   }
@@ -239,6 +248,7 @@ export class PeerLinks implements LinkOwner {
     this.#seeds.settle(link, null);
     const waiting = this.#waitingFrames.get(peer.id);
     this.#waitingFrames.delete(peer.id);
+    if (this.#ports.announcement !== undefined) link.announce(this.#ports.announcement());
     for (const frame of waiting?.frames ?? []) link.send(frame);
     this.#ports.onUp(peer, seed);
     // the link may have been dialled to reach another node
@@ -250,6 +260,10 @@ export class PeerLinks implements LinkOwner {
     // ignore frames of a link that was replaced
     const { id } = link.peer!;
     if (this.#up.get(id) === link) this.#ports.onFrame(id, bytes);
+  }
+
+  onAnnouncement(link: PeerLink, announcement: Announcement): void {
+    if (this.#up.get(link.peer!.id) === link) this.#ports.onAnnouncement?.(link.peer!, announcement);
   }
 
   onEnd(link: PeerLink, end: LinkEnd): void {

@@ -4,6 +4,7 @@ import type { NodeOptions } from '../../config/options.js';
 import type { NodePorts } from '../../core/api.js';
 import type { Restored } from '../../core/channel/ports.js';
 import type { Core } from '../../core/node.js';
+import { RetentionFile } from '../settings/retention-file.js';
 import type { Stats } from '../stats.js';
 import { JournalFiles, type JournalFilesEvents } from './journal-files.js';
 import { MembersFile } from './members-file.js';
@@ -11,10 +12,12 @@ import { MembersFile } from './members-file.js';
 export class Disk {
   /** How much history `restore` found on disk; null before that, and without `--data`. */
   restored: Restored | null = null;
+  readonly retention: RetentionFile;
   readonly #journal: JournalFiles | null;
   readonly #members: MembersFile;
 
-  private constructor(journal: JournalFiles | null, members: MembersFile) {
+  private constructor(journal: JournalFiles | null, members: MembersFile, retention: RetentionFile) {
+    this.retention = retention;
     this.#journal = journal;
     this.#members = members;
   }
@@ -23,7 +26,12 @@ export class Disk {
   static async open(options: NodeOptions, stats: Stats, events: JournalFilesEvents): Promise<Disk> {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
     try {
-      return new Disk(journal, await MembersFile.open(options.data, (text) => events.onWarning(text, false)));
+      const warn = (text: string): void => events.onWarning(text, false);
+      return new Disk(
+        journal,
+        await MembersFile.open(options.data, warn),
+        await RetentionFile.open(options, warn),
+      );
     } catch (error) {
       await journal?.close();
       throw error;
@@ -38,7 +46,14 @@ export class Disk {
     if (this.#journal !== null) this.restored = this.#journal.restore(core, now);
   }
 
+  /** Corrects `restored` after shorter limits have removed some of it. */
+  recount(core: Core): void {
+    const { entries: messages, channels, bytes } = core.channels.store.sizes;
+    this.restored &&= { ...this.restored, messages, channels, bytes };
+  }
+
   async close(): Promise<void> {
+    await this.retention.close();
     await this.#journal?.close();
     await this.#members.close();
   }

@@ -1,0 +1,167 @@
+/**
+ * Decides which retention applies on this node: the longest that this node or any member asks for (known-policies.ts). After a
+ * start, the limits of the previous process apply too, until this node knows what all members ask for.
+ */
+import type { NodeOptions } from '../../config/options.js';
+import type { OtherLimits } from '../../core/channel/longest-limits.js';
+import { isLive, type Member } from '../../core/membership/types.js';
+import type { Core } from '../../core/node.js';
+import type { MemberPolicies, RetentionPolicy } from '../../wire/announcement.js';
+import type { NodeId } from '../../wire/ids.js';
+import type { Disk } from '../store/disk.js';
+import { describeExpiry, describeShortening, describeSmallerMemory } from './drop-reports.js';
+import { ABSENT_MS_MAX, KnownPolicies, type KnownPolicy } from './known-policies.js';
+import { longestOptions, policyOf, type RetentionOptions } from './policy.js';
+
+/** The policy of history that an earlier release has written, or that comes from a backup. */
+const UNKNOWN: RetentionPolicy = { digest: '', rules: null };
+
+export interface ClusterRetentionPorts {
+  readonly core: Core;
+  readonly disk: Pick<Disk, 'retention' | 'restore' | 'ports' | 'recount'>;
+  warn(text: string): void;
+}
+
+export class ClusterRetention {
+  readonly policy: RetentionPolicy;
+  readonly #options: NodeOptions;
+  readonly #ports: ClusterRetentionPorts;
+  readonly #known: KnownPolicies;
+  /** The policies that applied to the previous process, for as long as they still do. */
+  #previous: readonly RetentionPolicy[] = [];
+  /** Until then `#previous` applies while this node is alone, because its history comes from members that it cannot name. */
+  #awaitsMembersUntil = 0;
+  #applied: readonly RetentionPolicy[];
+  /** How sure it is that the messages which exceed the limits were still held. `no`: these limits have applied before. */
+  #wereHeld: 'yes' | 'maybe' | 'no' = 'yes';
+  #hasWarnedOfAbsent = false;
+
+  constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: ClusterRetentionPorts) {
+    this.policy = policyOf(options);
+    this.#options = options;
+    this.#ports = ports;
+    this.#known = new KnownPolicies({ ...self, policy: this.policy });
+    this.#applied = [this.policy];
+  }
+
+  /** Reads the journal under the limits with which it was written, so that it yields what the previous process held. */
+  restore(now: number): void {
+    const { core, disk } = this.#ports;
+    const { saved, lastHeld } = disk.retention;
+    if (saved !== null) this.#known.learn(saved, null, now);
+    if (this.#options.data !== '') this.#previous = (saved?.applied ?? [UNKNOWN]).map((p) => this.#known.intern(p));
+    this.#apply();
+    if (lastHeld !== null) core.channels.limitChanges.setRanUntil(lastHeld.time);
+    disk.restore(core, now);
+    const members = disk.ports.savedMembership!.read();
+    const hadPeers = (): boolean =>
+      [...core.channels.store.logs()].some(({ writer }) => writer && writer.node !== core.id);
+    if (saved === null && members !== null && hadPeers()) this.#awaitsMembersUntil = now + ABSENT_MS_MAX;
+    if (core.channels.store.channelCount === 0) this.#previous = [];
+    if (this.#previous.some(({ digest }) => digest === UNKNOWN.digest)) this.#wereHeld = 'maybe';
+    this.#reportStart(now);
+    const isAlone = this.#options.seeds.length + (members?.members.length ?? 0) + this.#known.others.length === 0;
+    if (isAlone && this.#awaitsMembersUntil === 0) this.#previous = [];
+    if (this.#apply(Number.POSITIVE_INFINITY)) disk.recount(core);
+    this.#reportDropped();
+  }
+
+  policyOf(id: NodeId): RetentionPolicy | undefined {
+    return this.#known.of(id);
+  }
+
+  export(now: number): MemberPolicies {
+    return this.#known.export(now);
+  }
+
+  /** The retention that applies, as far as it is known. */
+  get options(): RetentionOptions {
+    return longestOptions(this.#options, this.#otherLimits().rules);
+  }
+
+  /** Call `update` next. */
+  learn(news: MemberPolicies, sender: NodeId, now: number): void {
+    this.#known.learn(news, sender, now);
+    const hadSameLimits = news.policies.some(({ digest, rules }) => rules === null && digest === this.policy.digest);
+    if (hadSameLimits && this.#wereHeld === 'maybe') this.#wereHeld = 'no';
+  }
+
+  /** Returns whether other policies apply now. */
+  update(now: number): boolean {
+    const { core } = this.#ports;
+    const members = core.membership.members();
+    const isServing = core.state === 'serving';
+    this.#known.expire(members, !isServing, now);
+    const hasCompany = members.some((member) => member.id !== core.id && isLive(member));
+    if (isServing && this.#known.covers(members) && (hasCompany || now >= this.#awaitsMembersUntil))
+      this.#previous = [];
+    const hasChanged = this.#apply();
+    if (isServing) this.#warnOfAbsent(members);
+    this.#reportDropped();
+    this.save(now);
+    return hasChanged;
+  }
+
+  save(now: number): void {
+    const { core, disk } = this.#ports;
+    disk.retention.write(
+      { ...this.#known.export(), applied: this.#applied, historyMemory: this.#options.historyMemory },
+      { time: Math.floor(core.clock.at(now)), entries: core.channels.store.sizes.entries },
+    );
+  }
+
+  /** Returns whether the policies have changed. */
+  #apply(budget = 0): boolean {
+    const policies = new Set([this.policy, ...this.#previous, ...this.#known.others.map(({ policy }) => policy)]);
+    if (policies.size === this.#applied.length && this.#applied.every((policy) => policies.has(policy))) return false;
+    const before = JSON.stringify(this.#otherLimits());
+    this.#applied = [...policies];
+    const others = this.#otherLimits();
+    if (JSON.stringify(others) !== before) this.#ports.core.channels.limitChanges.setOthers(others, budget);
+    return true;
+  }
+
+  /** The rules behind the digest of an earlier release are known if another policy has the same digest. */
+  #otherLimits(): OtherLimits {
+    const digests = new Set(this.#applied.filter(({ rules }) => rules !== null).map(({ digest }) => digest));
+    return {
+      rules: this.#applied.flatMap((policy) => (policy === this.policy || policy.rules === null ? [] : [policy.rules])),
+      hasUnknown: this.#applied.some(({ digest }) => !digests.has(digest)),
+    };
+  }
+
+  #reportStart(now: number): void {
+    const { core, disk, warn } = this.#ports;
+    const { saved, lastHeld } = disk.retention;
+    const { historyMemory } = this.#options;
+    const found = core.channels.limitChanges.foundAtStart;
+    if (found === null || lastHeld === null) return;
+    if (found.expired > 0) warn(describeExpiry(found.expired, core.clock.at(now) - lastHeld.time));
+    const evicted = lastHeld.entries - found.entries;
+    if (found.isFull && evicted > 0 && saved !== null && historyMemory < saved.historyMemory)
+      warn(describeSmallerMemory(evicted, historyMemory, saved.historyMemory));
+  }
+
+  #reportDropped(): void {
+    const dropped = this.#ports.core.channels.limitChanges.takeDropped();
+    if (dropped === null || (this.#previous.length > 0 && dropped.length === 0)) return;
+    if (dropped.length > 0 && this.#wereHeld !== 'no')
+      this.#ports.warn(describeShortening(dropped, this.#wereHeld === 'yes'));
+    if (this.#previous.length === 0) this.#wereHeld = 'yes';
+  }
+
+  /** Live members that differ have a warning of their own. */
+  #warnOfAbsent(members: readonly Member[]): void {
+    const { rules, hasUnknown } = this.#otherLimits();
+    const differs = (policy = this.policy): boolean => policy !== this.policy;
+    const isForAbsent =
+      (rules.length > 0 || hasUnknown) &&
+      this.#known.covers(members.filter(isLive)) &&
+      !members.some((member) => isLive(member) && differs(this.#known.of(member.id)));
+    if (isForAbsent && !this.#hasWarnedOfAbsent)
+      this.#ports.warn(
+        'members that are away may have other history limits than this node; the longer ones apply until those members are back, or have been gone for 15 to 30 minutes',
+      );
+    this.#hasWarnedOfAbsent = isForAbsent;
+  }
+}

@@ -1,0 +1,60 @@
+/** The settings besides retention that should be equal on all nodes, and how they are compared without being revealed. */
+import { createHash, scrypt } from 'node:crypto';
+import { type NodeOptions, OPTIONS } from '../../config/options.js';
+import type { Announcement } from '../../wire/announcement.js';
+
+type Digests = Announcement['settings'];
+
+/** Lists that have two entries during a rotation. */
+const ROTATED: readonly string[] = ['clusterSecret', 'apiKey', 'tokenSecret'];
+/** A URL may contain a password. */
+const SECRET: readonly string[] = [...ROTATED, 'tokenJwks', 'authUrl', 'publishUrl'];
+const PLAIN: readonly string[] = [
+  'tokenAudience',
+  'tokenIssuer',
+  'tokenLifetimeMs',
+  'tokenRequireChannels',
+  'origins',
+  'insecure',
+  'mutualTls',
+  'fsync',
+];
+const COMPARED = OPTIONS.filter(({ key }) => SECRET.includes(key) || PLAIN.includes(key));
+const DIGEST_BYTES = 12;
+
+/** The flags of these settings, without their dashes. */
+export const COMPARED_NAMES: readonly string[] = COMPARED.map(({ name }) => name);
+
+/** Secrets are hashed as slowly as for the handshake, one at a time, so that even a member cannot test guesses quickly. */
+export async function digestsOf(options: NodeOptions): Promise<Digests> {
+  const digests: Record<string, string[]> = {};
+  for (const { key, name } of COMPARED) {
+    const value = options[key as keyof NodeOptions];
+    const values = Array.isArray(value) ? value.map(String) : [String(value)];
+    digests[name] = [];
+    if (PLAIN.includes(key)) digests[name].push(hash(JSON.stringify([...new Set(values)].sort())));
+    else
+      for (const secret of values) if (secret) digests[name].push(await stretch(secret, `${name} ${options.cluster}`));
+  }
+  return digests;
+}
+
+/** `rotating`: one node has all secrets of the other and more, as in each step of a rotation. */
+export function compareDigests(own: readonly string[], theirs: readonly string[]): 'same' | 'rotating' | 'different' {
+  const [a, b] = [new Set(own), new Set(theirs)];
+  const shared = [...a].filter((digest) => b.has(digest)).length;
+  if (shared === a.size && shared === b.size) return 'same';
+  return shared > 0 && shared === Math.min(a.size, b.size) ? 'rotating' : 'different';
+}
+
+function hash(text: string): string {
+  return createHash('sha256').update(text).digest().toString('base64url', 0, DIGEST_BYTES);
+}
+
+function stretch(secret: string, salt: string): Promise<string> {
+  return new Promise((resolve, reject) => {
+    scrypt(secret, `halod setting ${salt}`, DIGEST_BYTES, (error, key) =>
+      error ? reject(error) : resolve(key.toString('base64url')),
+    );
+  });
+}

@@ -1,0 +1,89 @@
+/**
+ * The retention that each other member asks for. A member's policy counts until the member announces another one, a later node takes
+ * its URL, or it has been gone for a while. So it also counts while the member restarts, and nodes pass it on to those that join.
+ */
+import { isLive, type Member } from '../../core/membership/types.js';
+import type { MemberPolicies, MemberPolicy, RetentionPolicy } from '../../wire/announcement.js';
+import type { NodeId } from '../../wire/ids.js';
+
+/** How long a policy counts after its member has left, or has been forgotten after a failure. */
+export const ABSENT_MS_MAX = 15 * 60_000;
+
+export interface KnownPolicy extends Pick<MemberPolicy, 'id' | 'generation' | 'url'> {
+  readonly policy: RetentionPolicy;
+}
+
+type Remembered = KnownPolicy & { expiresAt: number };
+
+export class KnownPolicies {
+  readonly #self: KnownPolicy;
+  readonly #others = new Map<NodeId, Remembered>();
+  /** Equal policies are one object, so that they can be compared cheaply. */
+  readonly #byText = new Map<string, RetentionPolicy>();
+
+  constructor(self: KnownPolicy) {
+    this.#self = self;
+    this.intern(self.policy);
+  }
+
+  get others(): readonly KnownPolicy[] {
+    return [...this.#others.values()];
+  }
+
+  of(id: NodeId): RetentionPolicy | undefined {
+    return this.#others.get(id)?.policy;
+  }
+
+  intern(policy: RetentionPolicy): RetentionPolicy {
+    const text = JSON.stringify(policy);
+    return this.#byText.get(text) ?? this.#byText.set(text, policy).get(text)!;
+  }
+
+  /** `sender` knows its own policy best. Of the others, that of the later process wins. */
+  learn({ policies, members }: MemberPolicies, sender: NodeId | null, now: number): void {
+    const interned = policies.map((policy) => this.intern(policy));
+    for (const { id, generation, url, validMs, policy } of members) {
+      const isNews = id === sender || generation > (this.#others.get(id)?.generation ?? -1);
+      if (!isNews || id === this.#self.id) continue;
+      const expiresAt = now + Math.min(validMs, ABSENT_MS_MAX);
+      this.#others.set(id, { id, generation, url, policy: interned[policy]!, expiresAt });
+    }
+  }
+
+  /** `isWaiting`: this node has not found its cluster, so it cannot tell which members are gone. */
+  expire(members: readonly Member[], isWaiting: boolean, now: number): void {
+    const byId = new Map(members.map((member) => [member.id, member]));
+    const isReplaced = replacementTest(members);
+    for (const known of this.#others.values()) {
+      const member = byId.get(known.id);
+      if (isWaiting || (member !== undefined && member.state !== 'left')) known.expiresAt = now + ABSENT_MS_MAX;
+      if (member !== undefined && isLive(member)) continue;
+      if (now >= known.expiresAt || isReplaced(known)) this.#others.delete(known.id);
+    }
+  }
+
+  /** Whether the policy of each other member is known, unless the member has left or was replaced. */
+  covers(members: readonly Member[]): boolean {
+    const isReplaced = replacementTest(members);
+    return members.every(
+      ({ id, state, record }) => id === this.#self.id || this.#others.has(id) || state === 'left' || isReplaced(record),
+    );
+  }
+
+  /** This node's policy and all others. Without `now`, all are valid for the longest time. */
+  export(now = Number.NEGATIVE_INFINITY): MemberPolicies {
+    const all = [{ ...this.#self, expiresAt: Number.POSITIVE_INFINITY }, ...this.#others.values()];
+    const policies = [...new Set(all.map(({ policy }) => policy))];
+    const members = all.map(({ id, generation, url, policy, expiresAt }) => {
+      const validMs = Math.max(0, Math.floor(Math.min(expiresAt - now, ABSENT_MS_MAX)));
+      return { id, generation, url, validMs, policy: policies.indexOf(policy) };
+    });
+    return { policies, members };
+  }
+}
+
+/** A node without `--data` comes back with a new id, so only its URL shows that it is the same one. */
+function replacementTest(members: readonly Member[]): (node: Pick<KnownPolicy, 'url' | 'generation'>) => boolean {
+  const generations = new Map(members.filter(isLive).map(({ record }) => [record.url, record.generation]));
+  return ({ url, generation }) => generation < (generations.get(url) ?? 0);
+}

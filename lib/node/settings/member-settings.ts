@@ -1,0 +1,157 @@
+/** Exchanges settings with the other members, and reports those that differ in the log and in a metric. */
+import type { NodeOptions } from '../../config/options.js';
+import { isLive, type Member } from '../../core/membership/types.js';
+import { type Announcement, WIRE_WITH_ANNOUNCEMENTS } from '../../wire/announcement.js';
+import type { NodeId } from '../../wire/ids.js';
+import type { LinkPeer } from '../links/handshake.js';
+import { escapeControls } from '../log.js';
+import { ClusterRetention, type ClusterRetentionPorts } from './cluster-retention.js';
+import { COMPARED_NAMES, compareDigests, digestsOf } from './compared.js';
+import { ABSENT_MS_MAX, type KnownPolicy } from './known-policies.js';
+import { differingFlags, type RetentionOptions } from './policy.js';
+
+const CHECK_INTERVAL_MS = 1_000;
+/** If one node accepts a secret more than another for this long, a rotation was left unfinished. */
+const ROTATION_MS_MAX = 3_600_000;
+
+export interface MemberSettingsPorts extends ClusterRetentionPorts {
+  now(): number;
+  /** Runs a step of the core. */
+  step(act: (now: number) => void): void;
+  /** Sends it over all links. */
+  announce(announcement: Announcement): void;
+}
+
+interface PeerSettings {
+  readonly generation: number;
+  digests: Announcement['settings'];
+  /** Since when each secret has been in rotation between the two nodes. */
+  readonly rotatingSince: Map<string, number>;
+  /** The warnings about the peer that were emitted and still apply. */
+  warnings: readonly string[];
+}
+
+export class MemberSettings {
+  readonly #ports: MemberSettingsPorts;
+  readonly #retention: ClusterRetention;
+  readonly #peers = new Map<NodeId, PeerSettings>();
+  #options: NodeOptions;
+  /** The options for which `#digests` are, or are being, computed. A node without peers needs none. */
+  #digested: NodeOptions | null = null;
+  #digests: Announcement['settings'] = {};
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(options: NodeOptions, self: Omit<KnownPolicy, 'policy'>, ports: MemberSettingsPorts) {
+    this.#options = options;
+    this.#ports = ports;
+    this.#retention = new ClusterRetention(options, self, ports);
+  }
+
+  /** Restores the history from `--data`. Call it before the core starts. */
+  start(now: number): void {
+    this.#retention.restore(now);
+    this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
+  }
+
+  stop(): void {
+    if (this.#timer === null) return;
+    clearInterval(this.#timer);
+    this.#timer = null;
+    this.#retention.save(this.#ports.now());
+  }
+
+  /** Call it when secrets have been reloaded. */
+  renew(options: NodeOptions): void {
+    this.#options = options;
+    if (this.#digested !== null) void this.#digest();
+  }
+
+  /** The longest retention that any member is known to ask for. */
+  retentionOptions(): RetentionOptions {
+    return this.#retention.options;
+  }
+
+  /** For each setting, the number of live members that differ from this node. */
+  countDiffering(): (readonly [setting: string, members: number])[] {
+    const settings = this.#compareAll(this.#ports.now());
+    return ['retention', ...COMPARED_NAMES].map((name) => [name, settings.filter((other) => other === name).length]);
+  }
+
+  announcement(): Announcement {
+    if (this.#digested === null) void this.#digest();
+    return { ...this.#retention.export(this.#ports.now()), settings: this.#digests };
+  }
+
+  /** A peer of an earlier release announces nothing, but its handshake has a digest of its retention. */
+  onLinkUp(peer: LinkPeer): void {
+    if (peer.wire >= WIRE_WITH_ANNOUNCEMENTS) return;
+    const { id, generation, url, retention: digest } = peer;
+    const members = [{ id, generation, url, validMs: ABSENT_MS_MAX, policy: 0 }];
+    this.onAnnouncement(peer, { policies: [{ digest, rules: null }], members, settings: {} });
+  }
+
+  onAnnouncement({ id, generation }: LinkPeer, announcement: Announcement): void {
+    if (this.#peers.get(id)?.generation !== generation)
+      this.#peers.set(id, { generation, digests: {}, rotatingSince: new Map(), warnings: [] });
+    this.#peers.get(id)!.digests = announcement.settings;
+    this.#retention.learn(announcement, id, this.#ports.now());
+    this.#check();
+  }
+
+  async #digest(): Promise<void> {
+    const options = this.#options;
+    this.#digested = options;
+    try {
+      const digests = await digestsOf(options);
+      if (this.#digested !== options || this.#timer === null) return;
+      this.#digests = digests;
+      this.#ports.announce(this.announcement());
+      this.#check();
+    } catch (error) {
+      this.#ports.warn(`could not compare settings with other nodes: ${(error as Error).message}`);
+    }
+  }
+
+  #check(): void {
+    this.#ports.step((now) => {
+      if (this.#retention.update(now)) this.#ports.announce(this.announcement());
+      this.#compareAll(now);
+    });
+  }
+
+  /** Warns of new differences. Returns the settings that differ, once for each member. */
+  #compareAll(now: number): string[] {
+    return [...this.#peers].flatMap(([id, peer]) => {
+      const member = this.#ports.core.membership.get(id);
+      if (member !== undefined && isLive(member)) return this.#compare(member, peer, now);
+      if (this.#retention.policyOf(id) === undefined) this.#peers.delete(id);
+      return [];
+    });
+  }
+
+  #compare({ id, record: { url } }: Member, peer: PeerSettings, now: number): string[] {
+    const own = this.#retention.policy;
+    const settings: string[] = [];
+    const warnings: string[] = [];
+    const report = (setting: string, text: string): void => {
+      settings.push(setting);
+      warnings.push(escapeControls(`${url} has ${text}`));
+    };
+    const policy = this.#retention.policyOf(id) ?? own;
+    const flags = policy === own ? '' : differingFlags(own, policy).join(', ');
+    if (flags !== '')
+      report('retention', `other history limits than this node (${flags}); the longest apply until all members agree`);
+    for (const name of COMPARED_NAMES) {
+      const [ours, theirs] = [this.#digests[name], peer.digests[name]];
+      const result = ours && theirs ? compareDigests(ours, theirs) : 'same';
+      if (result !== 'rotating') peer.rotatingSince.delete(name);
+      else if (!peer.rotatingSince.has(name)) peer.rotatingSince.set(name, now);
+      if (result === 'different') report(name, `another --${name} than this node; give all nodes the same`);
+      else if (now - (peer.rotatingSince.get(name) ?? now) >= ROTATION_MS_MAX)
+        report(name, `had more or fewer values of --${name} than this node for an hour; finish the rotation`);
+    }
+    for (const text of warnings) if (!peer.warnings.includes(text)) this.#ports.warn(text);
+    peer.warnings = warnings;
+    return settings;
+  }
+}

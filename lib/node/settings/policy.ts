@@ -1,0 +1,92 @@
+/** Converts between the options for retention and the policy that nodes exchange. */
+import { createHash } from 'node:crypto';
+import { readChannelPatterns } from '../../config/channel-rules.js';
+import type { ChannelOptions, NodeOptions } from '../../config/options.js';
+import type { ChannelRule } from '../../core/channel/options.js';
+import { matches } from '../../core/pattern.js';
+import type { RetentionPolicy, RetentionRule } from '../../wire/announcement.js';
+
+export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'historyAgeMs' | 'channels'>;
+type Rules = readonly RetentionRule[];
+
+/** The highest value of the option. A rule without it may have a higher limit. */
+const HISTORY_BYTES_MAX = 2 ** 30;
+
+/** If a rule keeps more messages than `history` but does not set `historyBytes`, its limit in bytes grows in proportion. */
+export function channelRules({ channels, history, historyBytes, historyAgeMs }: RetentionOptions): ChannelRule[] {
+  return readChannelPatterns(channels).map((rule) => {
+    const messages = rule.history ?? history;
+    const bytes = rule.historyBytes ?? Math.max(historyBytes, Math.ceil((historyBytes / history) * messages));
+    const limits = { messages, bytes, ageMs: rule.historyAge ?? historyAgeMs };
+    return { pattern: rule.pattern, history: limits, hasPresence: rule.presence ?? true };
+  });
+}
+
+/** The digest must stay as it is, because releases up to 1.0.0-rc.3 compute the same one, and send nothing else. */
+export function policyOf(options: RetentionOptions): RetentionPolicy & { readonly rules: Rules } {
+  const { history, historyBytes, historyAgeMs, channels } = options;
+  const rules = channelRules(options);
+  const limits = JSON.stringify([history, historyBytes, historyAgeMs, rules]);
+  const keyAges = readChannelPatterns(channels).map(({ keyAge }) => keyAge ?? null);
+  return {
+    digest: createHash('sha256').update(limits).digest('base64url'),
+    rules: [
+      ...rules.map((rule, i) => ({ pattern: rule.pattern, ...rule.history, keyAgeMs: keyAges[i]! })),
+      { pattern: '*', messages: history, bytes: historyBytes, ageMs: historyAgeMs, keyAgeMs: null },
+    ],
+  };
+}
+
+/** The flags in which two policies differ; empty if they agree, as far as that is known. */
+export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
+  const flags = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
+  if (a.rules === null || b.rules === null) return a.digest === b.digest ? [] : [...Object.values(flags), '--channels'];
+  const names = (['messages', 'bytes', 'ageMs'] as const).filter(
+    (name) => a.rules!.at(-1)![name] !== b.rules!.at(-1)![name],
+  );
+  const haveSameRules = JSON.stringify(a.rules.slice(0, -1)) === JSON.stringify(b.rules.slice(0, -1));
+  const isChannels = !haveSameRules || (names.length === 0 && a.digest !== b.digest);
+  return [...names.map((name) => flags[name]), ...(isChannels ? ['--channels'] : [])];
+}
+
+/** Options with which every channel keeps at least as much as with `own`, and as with each of the `others`. */
+export function longestOptions(own: RetentionOptions, others: readonly Rules[]): RetentionOptions {
+  const { history, historyBytes, historyAgeMs, channels } = own;
+  if (others.length === 0) return { history, historyBytes, historyAgeMs, channels };
+  const all = [policyOf(own).rules, ...others];
+  const merged = new Map<string, ChannelOptions>();
+  for (const { pattern } of all.flatMap((rules) => rules.slice(0, -1))) {
+    const applying = all.flatMap((rules) => rulesFor(pattern, rules));
+    const { keyAgeMs, ...limits } = longestOf(applying);
+    const [rule] = readChannelPatterns(channels).filter((candidate) => matches(candidate.pattern, pattern));
+    merged.set(pattern, {
+      ...limits,
+      ...(keyAgeMs < Number.POSITIVE_INFINITY && { keyAge: `${keyAgeMs}ms` }),
+      ...(rule?.keys !== undefined && { keys: rule.keys }),
+      ...(rule?.presence !== undefined && { presence: rule.presence }),
+    });
+  }
+  const { keyAgeMs: _, ...limits } = longestOf(all.map((rules) => rules.at(-1)!));
+  return { ...limits, channels: Object.fromEntries(merged) };
+}
+
+function longestOf(rules: Rules): Omit<RetentionOptions, 'channels'> & { readonly keyAgeMs: number } {
+  const longest = (name: Exclude<keyof RetentionRule, 'pattern'>): number =>
+    Math.max(...rules.map((rule) => rule[name] ?? Number.POSITIVE_INFINITY));
+  return {
+    history: longest('messages'),
+    historyBytes: Math.min(longest('bytes'), HISTORY_BYTES_MAX),
+    historyAgeMs: longest('ageMs'),
+    keyAgeMs: longest('keyAgeMs'),
+  };
+}
+
+/** The rules that may apply to some channel that matches the pattern. */
+function rulesFor(pattern: string, rules: Rules): Rules {
+  const covering = rules.findIndex((rule) => matches(rule.pattern, pattern));
+  const [start] = pattern.split('*') as [string];
+  return rules.slice(0, covering + 1).filter((rule) => {
+    const [otherStart] = rule.pattern.split('*') as [string];
+    return start.startsWith(otherStart) || otherStart.startsWith(start);
+  });
+}

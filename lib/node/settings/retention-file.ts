@@ -1,0 +1,117 @@
+/**
+ * Two files in `--data` that tell the next process how this one kept its history. `retention.json` has the limits that applied and
+ * those of each member, so that the journal is read as it was written. `last-held` has the time at which the node last ran and how
+ * many entries it held, so that a start can say what it drops.
+ */
+import { constants } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { NodeOptions } from '../../config/options.js';
+import { type MemberPolicies, type RetentionPolicy, readMemberPolicies, readPolicy } from '../../wire/announcement.js';
+import { list, uint } from '../../wire/fields.js';
+import { journalFilesIn, readTextIfThere, setAside, writeAtomically } from '../store/directory.js';
+import { policyOf } from './policy.js';
+
+const RETENTION_FILE = 'retention.json';
+const LAST_HELD_FILE = 'last-held';
+/** The file is overwritten in place with this many bytes, which needs neither an fsync nor room on the disk. */
+const LAST_HELD_BYTES = 32;
+
+export interface SavedRetention extends MemberPolicies {
+  /** The policies of which the longest applied. */
+  readonly applied: readonly RetentionPolicy[];
+  readonly historyMemory: number;
+}
+
+export interface LastHeld {
+  /** The cluster's time, in ms since 1970. */
+  readonly time: number;
+  readonly entries: number;
+}
+
+export class RetentionFile {
+  readonly #directory: string;
+  readonly #warn: (text: string) => void;
+  #saved: SavedRetention | null = null;
+  #lastHeld: LastHeld | null = null;
+  #writtenText = '';
+  #writing: Promise<void> | null = null;
+  #isOutdated = false;
+
+  private constructor(directory: string, warn: (text: string) => void) {
+    this.#directory = directory;
+    this.#warn = warn;
+  }
+
+  /** @throws Error if the file can neither be read nor set aside */
+  static async open(options: NodeOptions, warn: (text: string) => void): Promise<RetentionFile> {
+    const { data: directory, historyMemory } = options;
+    const file = new RetentionFile(directory, warn);
+    if (directory === '') return file;
+    file.#saved = await readOrSetAside(join(directory, RETENTION_FILE), warn);
+    const text = await readTextIfThere(join(directory, LAST_HELD_FILE)).catch(() => null);
+    const [, time, entries] = /^(\d{1,15}) (\d{1,15})\s*$/.exec(text ?? '') ?? [];
+    if (time !== undefined) file.#lastHeld = { time: Number(time), entries: Number(entries) };
+    if (file.#saved !== null || journalFilesIn(directory).length > 0) return file;
+    // a new directory says how it is kept before it has its first message
+    const applied = [policyOf(options)];
+    file.write({ policies: [], members: [], applied, historyMemory }, { time: Date.now(), entries: 0 });
+    await file.close();
+    return file;
+  }
+
+  get saved(): SavedRetention | null {
+    return this.#saved;
+  }
+
+  get lastHeld(): LastHeld | null {
+    return this.#lastHeld;
+  }
+
+  /** A write that fails is tried again at the next call. */
+  write(saved: SavedRetention, lastHeld: LastHeld): void {
+    if (this.#directory === '') return;
+    this.#saved = saved;
+    this.#lastHeld = lastHeld;
+    this.#isOutdated = true;
+    this.#writing ??= this.#writeLatest();
+  }
+
+  /** Resolves when the latest state has been written, or writing it has failed. */
+  async close(): Promise<void> {
+    await this.#writing;
+  }
+
+  async #writeLatest(): Promise<void> {
+    while (this.#isOutdated) {
+      this.#isOutdated = false;
+      const { time, entries } = this.#lastHeld!;
+      const line = `${time} ${entries}`.padEnd(LAST_HELD_BYTES);
+      const flag = constants.O_WRONLY | (this.#writtenText === '' ? constants.O_CREAT : 0);
+      // it only serves a line in the log
+      await writeFile(join(this.#directory, LAST_HELD_FILE), line, { flag, mode: 0o600 }).catch(() => undefined);
+      const [path, text] = [join(this.#directory, RETENTION_FILE), JSON.stringify(this.#saved)];
+      try {
+        if (text !== this.#writtenText) await writeAtomically(path, text, 0o600);
+        this.#writtenText = text;
+      } catch (error) {
+        this.#warn(`could not write ${path}: ${(error as Error).message}`);
+      }
+    }
+    this.#writing = null;
+  }
+}
+
+async function readOrSetAside(path: string, warn: (text: string) => void): Promise<SavedRetention | null> {
+  try {
+    const text = await readTextIfThere(path);
+    if (text === null) return null;
+    const value = JSON.parse(text);
+    const applied = list(value.applied).map(readPolicy);
+    return { ...readMemberPolicies(value), applied, historyMemory: uint(value.historyMemory) };
+  } catch (error) {
+    const aside = await setAside(path);
+    warn(`could not read ${path}, starting without it: ${(error as Error).message}; it is kept as ${aside}`);
+    return null;
+  }
+}
