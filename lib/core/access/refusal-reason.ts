@@ -17,7 +17,7 @@ interface Client {
 export function publishForbidden(client: Client, channel: string): HalodError {
   const name = JSON.stringify(channel);
   const message =
-    client.user === '' && client.grants.publish.length === 0
+    client.user === '' && client.grants.publish.length === 0 && !client.grants.isApp
       ? `an anonymous client may not publish to ${name}; identify it with authenticate or a token, or allow it with authorize`
       : `this client may not publish to ${name}: ${whyRefused(client, 'publish', channel)}`;
   return new HalodError('forbidden', message);
@@ -32,11 +32,11 @@ export function whyRefused({ user, grants }: Client, action: Action, channel: st
   const isGranted = (action === 'subscribe' ? maySubscribe : mayPublish)(grants, user, channel);
   const isUndecided = grants.decisions !== undefined && grants.decisions.allowedAt(action, channel) === undefined;
   if (isGranted && !isUndecided) return KICKED;
-  if (hasToken && !isGranted && patterns !== 'all') {
+  if ((hasToken || grants.isApp) && !isGranted && patterns !== 'all') {
     const more = patterns.length > PATTERNS_SHOWN ? ` and ${patterns.length - PATTERNS_SHOWN} more` : '';
     const shown = patterns.slice(0, PATTERNS_SHOWN).map((pattern) => JSON.stringify(pattern));
     const hint = isOthers || isForApps(channel) ? `; this channel needs a pattern that begins with ${channel[0]}` : '';
-    return `its token allows ${patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`}${hint}`;
+    return `its ${hasToken ? 'token' : 'key'} allows ${patterns.length === 0 ? 'no shared channel' : `only ${shown.join(', ')}${more}`}${hint}`;
   }
   if (isForApps(channel)) return 'it is for apps';
   if (isOthers && (action === 'subscribe' || !isGranted)) return "it is another user's own channel";

@@ -61,7 +61,9 @@ export function senderOf({ as }: PublishItem, user: string, grants: Grants): str
   if (as === undefined) return accountOf(user, grants);
   if (!grants.isApp)
     throw new HalodError('forbidden', 'only an app, with the API key, may publish on behalf of a user');
-  return checkUser(as);
+  checkUser(as);
+  if (mayPublish(grants, '', `@${as}`)) return as;
+  throw new HalodError('forbidden', `to publish on behalf of a user, this key needs the right publish:@${as}`);
 }
 
 /** Only an app may end a channel, because that closes it for everyone. @throws HalodError `forbidden` */

@@ -12,7 +12,7 @@ export interface Grants {
   readonly issuedAt?: number;
   /** The claim `jti`, if the token has one. */
   readonly tokenId?: string;
-  /** An app, which may publish on behalf of users, see the cluster and drain nodes. */
+  /** A server with the API key or a limited key. It has no quotas, and may end channels and publish on behalf of users. */
   readonly isApp?: true;
   /** Present if an app decides about each channel that the patterns allow. */
   readonly decisions?: Decisions;
