@@ -38,9 +38,9 @@ export class Webhooks {
   readonly #context: () => NodeContext;
   readonly #url: string;
   /** Each is a list of keys to sign with. The first is used, and the second if the app does not accept that. */
-  #keyLists: readonly (readonly Buffer[])[];
-  /** Added to warnings, if the secret may be why the app does not accept a request. */
-  readonly #secretHint: string;
+  #keyLists: readonly (readonly Buffer[])[] = [];
+  /** The secrets from which the keys were made. A reload replaces those in the options. */
+  #secrets: readonly string[] = [];
   #core: Core | null = null;
   #feed!: EventQueue;
   /** Of which kinds the last request was not accepted. Only the first such request causes a warning. */
@@ -52,14 +52,10 @@ export class Webhooks {
   #acceptedAt = 0;
   #isClosed = false;
 
-  constructor(node: EventEmitter<NodeEvents>, { eventsUrl, eventsSecret }: NodeOptions, context: () => NodeContext) {
+  constructor(node: EventEmitter<NodeEvents>, { eventsUrl }: NodeOptions, context: () => NodeContext) {
     this.#node = node;
     this.#context = context;
     this.#url = eventsUrl;
-    this.#keyLists = keyListsOf(eventsSecret);
-    this.#secretHint = eventsSecret.some((secret) => BASE64.test(withoutPrefix(secret)))
-      ? ''
-      : '; libraries for Standard Webhooks need an --events-secret such as whsec_$(openssl rand -base64 32)';
     node.on('state', () => this.#observe());
     node.once('closed', () => {
       this.#isClosed = true;
@@ -155,15 +151,23 @@ export class Webhooks {
     return isRefused ? 'refused' : 'failed';
   }
 
+  /** Added to warnings, if the secret may be why the app does not accept a request. */
+  get #secretHint(): string {
+    if (this.#secrets.some((secret) => BASE64.test(withoutPrefix(secret)))) return '';
+    return '; libraries for Standard Webhooks need an --events-secret such as whsec_$(openssl rand -base64 32)';
+  }
+
   /** Resolves with the status of the answer. */
   async #postSigned(request: Request): Promise<number> {
+    const { eventsSecret } = this.#context().options;
+    if (eventsSecret !== this.#secrets) [this.#secrets, this.#keyLists] = [eventsSecret, keyListsOf(eventsSecret)];
     const [keys, otherKeys] = this.#keyLists as [readonly Buffer[], (readonly Buffer[])?];
     const status = await this.#post(request, keys);
-    if (otherKeys === undefined) return status;
+    if (otherKeys === undefined || eventsSecret !== this.#secrets) return status;
     // an app that accepts the longer list of signatures never needs the shorter one
     if (isOk(status) && keys.length > otherKeys.length) this.#keyLists = [keys];
     if (status < 400 || status >= 500 || !isOk(await this.#post(request, otherKeys))) return status;
-    this.#keyLists = [otherKeys, keys];
+    if (eventsSecret === this.#secrets) this.#keyLists = [otherKeys, keys];
     return 200;
   }
 

@@ -29,7 +29,8 @@ export class TokenExpiry {
 
   /** Call it again when the client has sent a new token. */
   add(connection: TokenBearer, { grants, keyId }: Pick<Principal, 'grants' | 'keyId'>): void {
-    if (grants.expiresAt === Number.POSITIVE_INFINITY) return;
+    // an API key never expires, but a reload may remove it
+    if (grants.expiresAt === Number.POSITIVE_INFINITY && keyId === '') return;
     this.#deadlines.set(connection, { keyId, at: grants.expiresAt + CLOCK_SKEW_MS, warned: false });
     this.#timer ??= setInterval(() => this.tick(Date.now()), 1_000).unref();
   }
@@ -38,9 +39,13 @@ export class TokenExpiry {
     if (this.#timer !== null) this.#deadlines.delete(connection);
   }
 
-  /** Tokens signed with these keys expire now. */
+  /** Tokens signed with these keys expire now. An app gets no time to renew, because it cannot change its API key. */
   keysRemoved(ids: ReadonlySet<string>): void {
-    for (const deadline of this.#deadlines.values()) if (ids.has(deadline.keyId) && !deadline.warned) deadline.at = 0;
+    for (const deadline of this.#deadlines.values()) {
+      if (!ids.has(deadline.keyId) || deadline.warned) continue;
+      deadline.warned = deadline.at === Number.POSITIVE_INFINITY;
+      deadline.at = 0;
+    }
   }
 
   tick(now: number): void {
