@@ -3,7 +3,9 @@
  * `--max` their number follows the load.
  */
 import { DEFAULTS } from '../config/options.js';
+import { secretsIn } from '../config/values.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
+import { onHangup } from './hangup.js';
 import { colour, formatTable, note, printJson, printLine } from './output.js';
 import { describeExit, killAll, type NodeProcess, nodeCommand, startNodeProcess } from './processes.js';
 import { type ScaledNodes, Scaler } from './scaler.js';
@@ -33,6 +35,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
     shutdown.killNodes();
     throw error;
   }
+  onHangup(() => killAll(nodes.processes, 'SIGHUP'));
   if (!json && !shutdown.hasBegun) printWelcome(nodes.processes, limits);
   if (limits !== null && !shutdown.hasBegun) await followLoad(nodes, limits, shutdown, json);
   const exits = await Promise.all(nodes.processes.map((node) => node.exited));
@@ -54,7 +57,7 @@ function limitsOf(options: ClusterOptions): Limits | null {
 async function followLoad(nodes: LocalNodes, limits: Limits, shutdown: Shutdown, json: boolean): Promise<void> {
   const scaler = new Scaler(nodes, {
     ...limits,
-    apiKey: process.env['HALOD_API_KEY'],
+    apiKey: secretsIn(process.env['HALOD_API_KEY'] ?? '')[0],
     onDecision(from, to, why) {
       if (json) printJson({ event: 'scale', from, to, why });
       else note(`${from} → ${to} nodes: ${why}`);

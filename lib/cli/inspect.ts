@@ -41,15 +41,24 @@ export async function runChannels(channel: string | undefined, flags: ListFlags)
   });
 }
 
+/** A key with the right `inspect` alone sees the figures of a channel, but not its content. */
+function unlessForbidden(error: CommandError): { messages: WireMessage[]; state: Record<string, unknown> } {
+  if (error.code !== 'forbidden') throw error;
+  note(escaped(error.message));
+  return { messages: [], state: {} };
+}
+
 async function showChannel(channel: string, flags: ListFlags): Promise<void> {
   checkArgument('channel', channel);
   const info = await get<ChannelInfo>(flags, 'channels/', { channel });
   // these two wait for the owner; while it does not answer the counts are 0, and the rest is shown without them
   const [{ messages }, { state }] = await Promise.all([
     info.messages > 0
-      ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN })
+      ? get<{ messages: WireMessage[] }>(flags, 'history', { channel, last: MESSAGES_SHOWN }).catch(unlessForbidden)
       : { messages: [] },
-    info.keys > 0 ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }) : { state: {} },
+    info.keys > 0
+      ? get<{ state: Record<string, unknown> }>(flags, 'state', { channel }).catch(unlessForbidden)
+      : { state: {} },
   ]);
   return show({ ...info, state, latest: messages }, flags, ({ retention: kept, users, holders }) => {
     const limits = kept && [

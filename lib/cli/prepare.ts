@@ -2,6 +2,7 @@
 import tls from 'node:tls';
 import type { Command } from 'commander';
 import { readSecretsFile, readTyped } from '../config/typed.js';
+import { secretsIn } from '../config/values.js';
 import { readCertificates } from '../node/tls/pem.js';
 import { UsageError } from './failure.js';
 
@@ -16,10 +17,10 @@ export async function prepareOptions(command: Command): Promise<void> {
     command.setOptionValueWithSource(name, value === '' && source === 'env' ? option.defaultValue : value, source);
   }
   const { node, apiKey, apiKeyFile, tlsCa } = command.opts<Record<string, string | undefined>>();
-  if (apiKey === undefined && apiKeyFile !== undefined) {
-    // nodes accept all secrets of the file, so the first will do
+  // nodes accept all secrets of a variable or a file, so the first will do
+  if (apiKey !== undefined) command.setOptionValue('apiKey', secretsIn(apiKey)[0]);
+  else if (apiKeyFile !== undefined)
     command.setOptionValue('apiKey', (await readSecretsFile(apiKeyFile, '--api-key-file'))[0]);
-  }
   for (const [name, flag] of Object.entries({ apiKey: '--api-key', token: '--token' })) {
     if (/[^ -~\xa0-\xff]/.test(command.getOptionValue(name) ?? ''))
       throw new UsageError(`${flag}: it has characters that an HTTP header cannot hold`);

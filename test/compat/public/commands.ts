@@ -69,6 +69,7 @@ async function jsonLines(url: string, folder: string): Promise<string[]> {
   const ending = [
     ...[...COMMANDS, ['backup', backup]].map((args) => [...args, ...node]),
     ['restore', backup, '--data', join(folder, 'data')],
+    ['key', '--api-key', SECRET, '--allow', 'metrics'],
     ['token', '--user', 'bob', '--token-secret', SECRET, '--sub', 'room', '--pub', 'room'],
   ];
   const lines = printed('error', (await run(['locate', '--json'])).stdout);
