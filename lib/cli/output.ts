@@ -53,7 +53,7 @@ export function reportFailure(error: unknown, json: boolean): number {
 /** Escapes control characters, so that no message can move the cursor or rename the terminal's window. */
 export function escaped(text: string): string {
   return text.replace(
-    /\p{Cc}|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
+    /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }

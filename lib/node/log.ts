@@ -54,7 +54,7 @@ interface Topic {
 
 export function escapeControls(text: string): string {
   return text.replace(
-    /\p{Cc}|[\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu,
+    /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu,
     (char) => `\\u${char.codePointAt(0)!.toString(16).padStart(4, '0')}`,
   );
 }

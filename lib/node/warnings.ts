@@ -2,6 +2,7 @@
 import type { EventEmitter } from 'node:events';
 import { OPTIONS } from '../config/options.js';
 import type { NodeEvents } from './events.js';
+import { escapeControls } from './log.js';
 
 /** The same warning is emitted again only after this time. */
 const REPEAT_INTERVAL_MS = 30_000;
@@ -44,7 +45,8 @@ export class Warnings {
     if (this.#emittedAt.size > TEXTS_MAX) this.#emittedAt.clear();
     this.#emittedAt.set(key, now);
     this.#log(text);
-    const shown = this.#isForApp ? withOptionNames(text) : text;
+    // a warning may quote a name that a user has chosen
+    const shown = escapeControls(this.#isForApp ? withOptionNames(text) : text);
     // listeners may call the core, but not from within its callbacks
     queueMicrotask(() => {
       if (!this.#events.emit('warning', shown, false) && mustBeSeen) process.emitWarning(shown, 'HalodWarning');
@@ -55,7 +57,8 @@ export class Warnings {
   alarm(text: string, nodeId: string): void {
     const shown = this.#isForApp ? withOptionNames(text) : text;
     setImmediate(() => {
-      if (!this.#events.emit('warning', shown, true)) process.stderr.write(`halod ${nodeId} ${shown}\n`);
+      // unlike a write to the stream, the console does not end the app if the reader of stderr has gone
+      if (!this.#events.emit('warning', shown, true)) console.error('%s', `halod ${nodeId} ${shown}`);
     });
   }
 }
