@@ -104,6 +104,32 @@ test('SIGHUP reaches every worker', async (t) => {
   for (const { url } of workers) t.deepEqual([await statusWith(url, OLD), await statusWith(url, NEW)], [401, 200]);
 });
 
+test('SIGHUP reaches every node of halod cluster', async (t) => {
+  const file = await fileWith(t, OLD);
+  const cluster = startProcess(t, ['cluster', '2'], { HALOD_API_KEY_FILE: file });
+  const nodes = [await nextEvent(cluster, 'ready'), await nextEvent(cluster, 'ready')];
+  await writeFile(file, NEW);
+  cluster.kill('SIGHUP');
+  for (const _ of nodes) await nextEvent(cluster, 'reloaded');
+  for (const { url } of nodes) t.deepEqual([await statusWith(url, OLD), await statusWith(url, NEW)], [401, 200]);
+});
+
+test('halod channels shows a channel without its messages to a key that may only inspect', async (t) => {
+  const node = await startNode(t, { apiKey: OLD });
+  await node.publish('room', 'private');
+  const { code, stdout } = await run([
+    'channels',
+    'room',
+    '--node',
+    node.url,
+    '--api-key',
+    deriveKey(OLD, ['inspect']),
+  ]);
+  t.is(code, 0);
+  t.regex(stdout, /1 message/);
+  t.notRegex(stdout, /private/);
+});
+
 test('SIGHUP during the start is handled once the node serves', async (t) => {
   // the warning about this variable is the first sign of life
   const node = startProcess(t, ['start'], { HALOD_API_KEY: `${NEW},${OLD}` });
@@ -120,6 +146,7 @@ test('a variable holds one secret per line', async (t) => {
   const token = (await run(['token', '--user', 'a'], { environment })).stdout.trim();
   for (const bearer of [NEW, OLD, token, await createToken({ user: 'a', secret: OLD })])
     t.is(await statusWith(url, bearer), 200);
+  t.is((await run(['status', '--node', url], { environment })).code, 0);
 });
 
 test('halod key prints a key for the given rights, but not from a limited key', async (t) => {

@@ -1,7 +1,9 @@
 /** A node says which channel it refuses and why, to the client and to operators, and warns of misspelled names. */
+
 import test, { type ExecutionContext } from 'ava';
 import { connect } from '../../lib/client/index.js';
 import { type CreateNodeOptions, createToken } from '../../lib/index.js';
+import { deriveKey } from '../../lib/node/auth/limited-key.js';
 import { call, post, startNode, TestSocket, until } from './running.js';
 
 const SECRET = 'a secret of more than thirty-two bytes';
@@ -44,6 +46,17 @@ for (const transport of ['websocket', 'sse', 'poll'] as const) {
     );
   });
 }
+
+test('a name from a user cannot break the line of a warning, or turn its text around', async (t) => {
+  const node = await startNode(t, { apiKey: 'the API key of the node' });
+  const warnings: string[] = [];
+  node.on('warning', (text) => warnings.push(text));
+  await call(node, `/v1/history/${encodeURIComponent('a\u2028b\u202ec\u200fd')}`, {
+    headers: { authorization: `Bearer ${deriveKey('the API key of the node', ['read:room'])}` },
+  });
+  await until(() => warnings.length > 0);
+  t.true(warnings[0]!.includes('a\\u2028b\\u202ec\\u200fd'), warnings[0]);
+});
 
 test('a kick and the limit on channels are named as reasons', async (t) => {
   const { node, warnings } = await start(t, { clientChannels: 1 });

@@ -108,6 +108,15 @@ test('a limited key cannot connect as a user', async (t) => {
   t.is((await socket.waitFor('error')).error.code, 'forbidden');
 });
 
+test("a backend publishes on behalf of a user only if it may publish to that user's own channel", async (t) => {
+  const node = await startNode(t, OPTIONS);
+  const headers = bearer(keyFor('publish:room:*', 'publish:@bot*'));
+  t.is((await post(node, '/v1/publish', { channel: 'room:1', data: 1, as: 'alice' }, headers)).status, 403);
+  t.is((await post(node, '/v1/publish', { channel: 'room:1', data: 1, as: 'bot1' }, headers)).status, 200);
+  const { error } = (await post(node, '/v1/publish', { channel: 'pay', data: 1 }, headers)).body;
+  t.regex(error.message, /its key allows only "room:\*", "@bot\*"/);
+});
+
 test('a key works while its API key is one of several, and cannot be changed, or used to derive another', async (t) => {
   const node = await startNode(t, { ...OPTIONS, apiKey: ['the next API key', KEY] });
   const metrics = keyFor('metrics');
