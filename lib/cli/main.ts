@@ -196,8 +196,9 @@ withCommonOptions(program.command('drain'), 'the node that is to leave')
   .action(lazy('runDrain', () => import('./drain.js')));
 
 withCommonOptions(program.command('backup'))
-  .description('write the history of all nodes to a file')
+  .description('write the history and the revocations of all nodes to a file; fails if anything may be missing')
   .argument('<FILE>', 'the file; - is standard output')
+  .option('--partial', 'save what the nodes that answer have, even if messages may be missing')
   .action(lazy('runBackup', () => import('./backup.js')));
 
 program

@@ -153,6 +153,11 @@ export class Membership {
     return this.#view.entries;
   }
 
+  /** The members that were forgotten lately, the earliest first. */
+  forgotten(): Iterable<{ readonly record: MemberRecord; readonly forgottenAt: number }> {
+    return this.#view.tombstones.values();
+  }
+
   get(id: NodeId): Member | undefined {
     return this.#view.get(id);
   }
