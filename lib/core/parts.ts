@@ -43,6 +43,7 @@ import { encodeReplication } from '../wire/replication.js';
 import type { CoreCallbacks, CoreOptions } from './basics.js';
 import type { ChannelsPorts } from './channel/ports.js';
 import type { ClusterParts } from './cluster-parts.js';
+import { HeavyKeyUsers } from './heavy-key-users.js';
 import type { MembershipPorts } from './membership/types.js';
 import { Surveys } from './surveys.js';
 
@@ -68,6 +69,7 @@ export class Parts implements ClusterParts {
   readonly peerReaders: PeerReaders;
   readonly earlyInterests: EarlyInterests;
   readonly publishRouter: PublishRouter;
+  readonly heavyKeyUsers: HeavyKeyUsers;
   readonly queries: HistoryQueries;
   readonly presence: ChannelPresence;
   readonly revocations: Revocations;
@@ -118,6 +120,7 @@ export class Parts implements ClusterParts {
     this.peerReaders = new PeerReaders(this);
     this.earlyInterests = new EarlyInterests(this);
     this.publishRouter = new PublishRouter(this);
+    this.heavyKeyUsers = new HeavyKeyUsers(this);
     this.revocations = new Revocations(() => ports.wallNow(), options.tokenLifetimeMs);
     this.permissions = new Permissions(this.revocations, ports.onRefusal);
     this.enforcement = new Enforcement(this);
@@ -136,6 +139,7 @@ export class Parts implements ClusterParts {
       this.membership,
       this.channels,
       this.publishRouter,
+      this.heavyKeyUsers,
       this.feeds,
       this.peerReaders,
       this.earlyInterests,

@@ -74,6 +74,7 @@ export class FeedHarness {
       network: this.#network,
       placement: { slotOf: () => 0, ownerOf: () => this.owner, isHolder: () => this.holdsCopy },
       channels: { hurry: () => {}, serves: () => this.owner === ME, isReadable: () => this.owner === ME },
+      heavyKeyUsers: { take: () => false },
       presence: { isTracked: () => false, onFeedMovedHere: () => {} },
       localReads: {
         hasNews: () => false,

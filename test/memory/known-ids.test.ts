@@ -7,7 +7,7 @@ test('ids are known while their messages are stored, and for one to two periods 
   ids.add(1);
   ids.forgetEarlier();
   t.true(ids.has(1));
-  ids.markRemoved(1);
+  ids.markRemoved(1, { user: '' });
   t.true(ids.has(1), 'removed a moment ago');
   ids.forgetEarlier();
   t.true(ids.has(1), 'for at least a whole period');
@@ -38,7 +38,7 @@ test('knows exactly the ids that were added, even removed ones and ones that col
           ids.add(id);
           held.add(id);
         } else if (held.delete(id)) {
-          ids.markRemoved(id);
+          ids.markRemoved(id, { user: '' });
           removed.add(id);
         }
       }

@@ -76,6 +76,7 @@ export class Channel {
   #isBeingTakenOver = false;
   /** Starts as a number, or V8 would create an object for each value. */
   #lastEntryAt = 0;
+  #soleUser = -1;
 
   constructor(name: string, slot: ParentSlot, limits: KeptLimits, now: number) {
     this.name = name;
@@ -223,6 +224,15 @@ export class Channel {
   /** It has been behind since this node began to serve it, so no reader is live yet. */
   get isBeingTakenOver(): boolean {
     return this.#isBeingTakenOver;
+  }
+
+  /** The key in `UserBytes` of the only user who has written to the channel; −1 if there is no such user. */
+  get soleUser(): number {
+    return this.#soleUser;
+  }
+
+  setSoleUser(key: number): void {
+    this.#soleUser = key;
   }
 
   get lastEntryAt(): number {

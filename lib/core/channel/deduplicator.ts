@@ -13,12 +13,13 @@ import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
 import { hashOfId, KnownIds } from '../memory/known-ids.js';
 import { RemovedIdsBySlot } from '../memory/removed-ids.js';
+import type { UserBytes } from '../memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import type { EntryRequest } from '../types.js';
 import type { Channel, Deletion } from './channel.js';
 import { type Entries, hasSameNumber, ownsId } from './entries.js';
 import type { SlotLog } from './log.js';
-import { isDuplicateOfRemoved, type Producer, recordRemoved } from './producers.js';
+import { isDuplicateOfRemoved, PRODUCER_BYTES, type Producer, recordRemoved } from './producers.js';
 
 /** Another entry with the same message: its address, or `removed` if retention has removed it. */
 export type OtherEntry = number | 'removed';
@@ -53,8 +54,9 @@ export class Deduplicator {
   /** When removed ids were last forgotten; undefined before the first `tick`. */
   #idsForgottenAt: number | undefined;
   #producers = 0;
-  /** The latest `seenAt` of a producer that was forgotten. Producers that were active since then are still known. */
-  #forgottenSeenAt = Number.NEGATIVE_INFINITY;
+  readonly #userOverhead: UserBytes;
+  /** By the key of a user in `UserBytes`: see `forgottenSeenAt`. */
+  readonly #forgottenSeenAt = new Map<number, number>();
   /** Channels that may hold duplicates of removed messages. `hideDuplicatesOfRemoved` looks for them. */
   #mayHaveDuplicates = new Set<Channel>();
   /** The stamp of each channel's latest message that has the id of an expired one which was still held here. */
@@ -64,7 +66,8 @@ export class Deduplicator {
   /** Cleared channels whose old hashes are still being deleted, each with the `clearedStamp`s that were the seeds of those hashes. */
   readonly #freeing = new Map<Channel, Set<number>>();
 
-  constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt) {
+  constructor(entries: Entries, idTtlMs: number, slices: Slices, entryAt: EntryAt, userOverhead: UserBytes) {
+    this.#userOverhead = userOverhead;
     this.#entryAt = entryAt;
     this.#slices = slices;
     this.#idTtlMs = idTtlMs;
@@ -80,8 +83,9 @@ export class Deduplicator {
     return this.#ids.heldCount;
   }
 
-  get forgottenSeenAt(): number {
-    return this.#forgottenSeenAt;
+  /** The latest `seenAt` of a forgotten producer of the user. Those that were active since then are still known. */
+  forgottenSeenAt(user: string): number {
+    return this.#forgottenSeenAt.get(this.#userOverhead.keyOf(user)) ?? Number.NEGATIVE_INFINITY;
   }
 
   // entries that are added
@@ -149,7 +153,7 @@ export class Deduplicator {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) {
-      this.#markRemoved(channel, hashOf(channel, entry), id);
+      this.#markRemoved(channel, entry, hashOf(channel, entry), id);
     } else if (this.#freeing.size > 0) {
       // `#deleteOldHashes` will not find this entry any more
       for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
@@ -159,21 +163,21 @@ export class Deduplicator {
     if (isIdFreed && id !== 'free' && channel.clearedStamp - entry.stamp < this.#idTtlMs * STAMPS_PER_MS)
       this.#ids.addRemoved(hashOfCleared(channel, entry));
     // a repeat of a deleted message is refused for as long as its id is remembered
-    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, hashOfDeleted(channel, entry), id);
+    if (entry.isErased && !isIdFreed) this.#markRemoved(channel, entry, hashOfDeleted(channel, entry), id);
   }
 
   /** The entry is a claim that has got its key. Its retry is confirmed, whichever value the key has by then. */
   onWinnerRemoved(channel: Channel, claim: EntryReader, id: RemovedId): void {
-    this.#markRemoved(channel, hashOfWinner(channel, claim), id);
+    this.#markRemoved(channel, claim, hashOfWinner(channel, claim), id);
   }
 
   isKnownWinner(channel: Channel, claim: Entry): boolean {
     return this.#ids.has(hashOfWinner(channel, claim));
   }
 
-  #markRemoved(channel: Channel, hash: number, id: RemovedId): void {
+  #markRemoved(channel: Channel, entry: EntryReader, hash: number, id: RemovedId): void {
     if (id === 'free') return this.#ids.delete(hash);
-    this.#ids.markRemoved(hash);
+    this.#ids.markRemoved(hash, entry);
     if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
   }
 
@@ -363,6 +367,7 @@ export class Deduplicator {
     const known = channel.producers.find(user, publisher, now);
     if (known !== undefined) return known;
     this.#producers++;
+    this.#userOverhead.add(user, PRODUCER_BYTES);
     return channel.producers.add(user, publisher, now);
   }
 
@@ -378,13 +383,18 @@ export class Deduplicator {
   }
 
   /** Forgets producers that have not been seen since `oldest`. */
-  expireProducers({ producers }: Channel, oldest: number): void {
-    for (const producer of producers.values()) {
-      if (producer.seenAt >= oldest) continue;
-      producers.forget(producer);
-      this.#producers--;
-      if (producer.seenAt > this.#forgottenSeenAt) this.#forgottenSeenAt = producer.seenAt;
-    }
+  expireProducers(channel: Channel, oldest: number): void {
+    for (const producer of channel.producers.values())
+      if (producer.seenAt < oldest) this.forgetProducer(channel, producer);
+  }
+
+  forgetProducer(channel: Channel, producer: Producer): void {
+    channel.producers.forget(producer);
+    const { user, seenAt } = producer;
+    const key = this.#userOverhead.keyOf(user);
+    this.#producers--;
+    this.#userOverhead.addTo(key, -PRODUCER_BYTES);
+    this.#forgottenSeenAt.set(key, Math.max(seenAt, this.forgottenSeenAt(user)));
   }
 
   /**

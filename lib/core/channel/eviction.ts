@@ -5,6 +5,7 @@
  */
 import { LIMITS } from '../../wire/limits.js';
 import { COST } from '../slices.js';
+import type { Channel } from './channel.js';
 import type { ChannelsPorts } from './ports.js';
 import type { ChannelStore } from './store.js';
 
@@ -23,8 +24,12 @@ export class Eviction {
   readonly #compact: (budget: number) => void;
   /** Where the search for the oldest entry continues: of any user (null), and of each heavy user. */
   readonly #cursors = new Map<number | null, Iterator<number>>();
+  /** Where the search for the channels and producers of heavy users continues. */
+  #channelCursor: Iterator<Channel> | null = null;
   /** The node was still full when nothing more could be removed. It tries again at the next `tick`. */
   #isStuck = false;
+  /** The same for the search through all channels, which must not be repeated in every turn. */
+  #isOverheadStuck = false;
   /** `ChannelStore.addedBytes` at the end of the previous turn. */
   #addedBytes = 0;
   #warnAt = 0;
@@ -48,6 +53,7 @@ export class Eviction {
   /** Call it about once a second. */
   tick(): void {
     this.#isStuck = false;
+    this.#isOverheadStuck = false;
     // the search begins again, because it has passed entries that could not be removed yet, or were moved
     this.#cursors.delete(null);
     this.keepUp();
@@ -64,12 +70,13 @@ export class Eviction {
     return entries.wastedBytes > options.historyBytesPerNode * WASTED_SHARE_MAX && entries.isWasteful;
   }
 
-  /** Removes first what is cleared, then the messages of users who take too much memory, then any, and finally empty channels. */
+  /** Removes first what is cleared, then what users who take too much memory have added, then any messages, and finally empty channels. */
   *#evict(): Generator<number, void> {
     const { userBytes } = this.#store;
     yield* this.#evictCleared();
     if (this.#isFull) this.#warn();
     for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
+    yield* this.#evictOverhead();
     yield* this.#evictOldest(null);
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
@@ -112,6 +119,39 @@ export class Eviction {
       }
       yield COST.glance;
     }
+  }
+
+  /** Removes the empty channels and the producers of users who have very many. */
+  *#evictOverhead(): Generator<number, void> {
+    const store = this.#store;
+    const { userOverhead } = store;
+    for (let left = store.channelCount; this.#isFull && userOverhead.hasHeavyUsers && !this.#isOverheadStuck; left--) {
+      const channel = this.#nextChannel();
+      if (channel === undefined) return;
+      if (channel.length === 0 && userOverhead.isHeavy(channel.soleUser)) store.evictChannel(channel);
+      else if (channel.producers.size > 1) yield* this.#evictProducers(channel);
+      this.#isOverheadStuck = left <= 1 && this.#isFull && userOverhead.hasHeavyUsers;
+      yield COST.check;
+    }
+  }
+
+  /** Forgets the producers of heavy users, except the one that has written last. */
+  *#evictProducers(channel: Channel): Generator<number, void> {
+    const { userOverhead, deduplicator } = this.#store;
+    const heavyUsers = userOverhead.heavyUsers();
+    for (const producer of channel.producers.values()) {
+      if (producer !== channel.producers.latest && heavyUsers.includes(userOverhead.keyOf(producer.user)))
+        deduplicator.forgetProducer(channel, producer);
+      yield COST.check;
+    }
+  }
+
+  /** Begins again after the last one. */
+  #nextChannel(): Channel | undefined {
+    const next = this.#channelCursor?.next();
+    if (next?.done === false) return next.value;
+    this.#channelCursor = this.#store.channels[Symbol.iterator]();
+    return this.#channelCursor.next().value;
   }
 
   #nextAddress(user: number | null): number | undefined {

@@ -14,7 +14,7 @@ const MAY_BE_BEATEN = refusal('unknown', 'the key has changed, and it is no long
 const MEMORY_FULL = refusal('keys-full', 'keys take half of --history-memory on the owner; remove some, or raise it');
 const SHARE_USED = refusal(
   'keys-full',
-  "the owner's memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory",
+  'the memory for keys is nearly full, and this user may take no more of it; remove or shrink some, or raise --history-memory',
 );
 const NEEDS_USER = refusal(
   'bad-request',
@@ -38,7 +38,7 @@ export function refusalOfKey(store: ChannelStore, key: string, entry: Entry): Ap
   if (!hasValue && (ofChannel?.count ?? 0) >= limit)
     return refusal('keys-full', `the channel has ${limit} keys, as many as --keys allows; remove one, or raise it`);
   const growth = growthOf(ofChannel, key, lengthOf(entry));
-  if (growth <= 0 || keys.hasRoomFor(entry.user, growth)) return null;
+  if (growth <= 0 || keys.budget.admits(entry.user, growth)) return null;
   return entry.user === '' ? MEMORY_FULL : SHARE_USED;
 }
 

@@ -8,6 +8,7 @@ import { keptCopyOf, laterVersion, stampOf, versionOf } from '../../wire/entry-h
 import { EntryReader } from '../../wire/entry-reader.js';
 import { GROUP_PREFIX } from '../../wire/groups.js';
 import type { Slot } from '../../wire/ids.js';
+import type { UserBytes } from '../memory/user-bytes.js';
 import { matches } from '../pattern.js';
 import { COST, type Slices, type Work } from '../slices.js';
 import { censusName } from './census.js';
@@ -44,6 +45,8 @@ interface SlotKeys {
 
 export interface KeyStorePorts {
   readonly slices: Pick<Slices, 'start'>;
+  /** Is charged with the memory of keys that evicting a user's messages would free. */
+  readonly userBytes: Pick<UserBytes, 'add'>;
   /** This node no longer remembers that a key of the channel was removed. */
   onPurged(channel: string): void;
 }
@@ -51,6 +54,7 @@ export interface KeyStorePorts {
 export class KeyStore {
   /** By channel and key, or by channel and edited message. */
   readonly disputes = new Map<string, Dispute>();
+  readonly budget: ValueBudget;
   readonly #options: ChannelsOptions;
   readonly #ports: KeyStorePorts;
   readonly #channels = new Map<string, Keys>();
@@ -61,7 +65,6 @@ export class KeyStore {
   readonly #withAge = new Set<Keys>();
   readonly #nearlyFull = new Set<Keys>();
   readonly #tombstones: Tombstones;
-  readonly #budget: ValueBudget;
   readonly #reader = new EntryReader();
   readonly #otherReader = new EntryReader();
   #lastNumber = 0;
@@ -74,7 +77,7 @@ export class KeyStore {
     this.#options = options;
     this.#ports = ports;
     this.#tombstones = new Tombstones(options.historyBytesPerNode * TOMBSTONES_SHARE);
-    this.#budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE);
+    this.budget = new ValueBudget(options.historyBytesPerNode * VALUES_SHARE);
   }
 
   /** Memory that is taken besides the entries in channels. */
@@ -84,16 +87,11 @@ export class KeyStore {
 
   /** Memory that the values take once all of them are kept. */
   get reservedBytes(): number {
-    return this.#budget.bytes;
+    return this.budget.bytes;
   }
 
   get reservedBytesMax(): number {
-    return this.#budget.bytesMax;
-  }
-
-  /** Whether a value of this user may add to `reservedBytes`. */
-  hasRoomFor(user: string, growth: number): boolean {
-    return this.#budget.admits(user, growth);
+    return this.budget.bytesMax;
   }
 
   get isNearlyFull(): boolean {
@@ -375,7 +373,7 @@ export class KeyStore {
 
   #dropChannel(keys: Keys): void {
     this.#bytes -= keys.bytes;
-    this.#budget.dropChannel(keys.reservedBytes);
+    this.budget.dropChannel(keys.reservedBytes);
     this.#count -= keys.count;
     this.#channels.delete(keys.channel);
     this.#withBound.delete(keys);
@@ -390,7 +388,8 @@ export class KeyStore {
 
   *#releaseAll(keys: Keys): Work {
     for (const newest of keys.allNewest()) {
-      this.#budget.release(newest);
+      this.budget.release(newest);
+      this.#chargeEvictable(keys, newest, -1);
       const kept = keys.kept.get(newest.key);
       if (kept !== undefined) this.#release(kept);
       yield COST.check;
@@ -407,13 +406,20 @@ export class KeyStore {
     this.#tombstones.delete(kept);
   }
 
+  #chargeEvictable(keys: Keys, newest: Newest | undefined, sign: 1 | -1): void {
+    const bytes = newest === undefined || newest.user === '' ? 0 : keys.evictableBytesOf(newest);
+    if (bytes > 0) this.#ports.userBytes.add(newest!.user, sign * bytes);
+  }
+
   /** Runs a change of one key, and updates the totals over all channels. */
   #change<T>(keys: Keys, key: string, change: () => T): T {
     const { bytes, reservedBytes, count } = keys;
     const before = keys.newestOf(key);
+    this.#chargeEvictable(keys, before, -1);
     const result = change();
     const after = keys.newestOf(key);
-    if (after !== before) this.#budget.replace(before, after, keys.reservedBytes - reservedBytes);
+    this.#chargeEvictable(keys, after, 1);
+    if (after !== before) this.budget.replace(before, after, keys.reservedBytes - reservedBytes);
     this.#bytes += keys.bytes - bytes;
     this.#count += keys.count - count;
     if (keys.bound.size > 0) this.#withBound.add(keys);

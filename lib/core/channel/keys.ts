@@ -183,6 +183,16 @@ export class Keys {
     return this.#newest.get(key);
   }
 
+  /**
+   * Memory that is freed when this entry leaves its channel, besides the entry itself: the older value that is still kept, and the
+   * key itself if the entry removes it.
+   */
+  evictableBytesOf({ key, version, length }: Newest): number {
+    const kept = this.#kept.get(key);
+    if (kept?.version === version) return 0;
+    return (kept?.bytes.length ?? 0) + (length === 0 ? KEY_BYTES + key.length : 0);
+  }
+
   allNewest(): Iterable<Newest> {
     return this.#newest.values();
   }

@@ -9,6 +9,7 @@ import { newLogName } from '../../wire/log-name.js';
 import { isEnd } from '../../wire/message-kind.js';
 import { formatPosition } from '../../wire/position.js';
 import { remember } from '../../wire/remember.js';
+import { QueueShares } from '../memory/fair-shares.js';
 import type { Random } from '../random.js';
 import {
   type AppendResult,
@@ -62,7 +63,8 @@ export class Owner {
   readonly #journal: Journal | null;
   readonly #ports: OwnerPorts;
   /** Publishes that wait until this node serves their slot. */
-  readonly #queues = new Map<Slot, EntryRequest[]>();
+  readonly #queues = new Map<Slot, { readonly requests: EntryRequest[]; readonly shares: QueueShares }>();
+  readonly #inFlightShares = new QueueShares(LIMITS.publishesInFlightMax);
   #isPaused = false;
   /** When this node last began to serve a slot, or lost one. */
   #slotsChangedAt = Number.NEGATIVE_INFINITY;
@@ -92,16 +94,16 @@ export class Owner {
 
   #enqueue(request: EntryRequest, slot: Slot, now: number): void {
     this.#ports.hurry(slot, now);
-    const queue = this.#queues.get(slot) ?? [];
-    if (queue.length >= LIMITS.slotQueueMax) return request.done(OVERLOADED);
-    queue.push(request);
+    const queue = this.#queues.get(slot) ?? { requests: [], shares: new QueueShares(LIMITS.slotQueueMax) };
+    if (!queue.shares.tryAdd(request.entry, queue.requests.length)) return request.done(OVERLOADED);
+    queue.requests.push(request);
     this.#queues.set(slot, queue);
   }
 
   /** Handles the waiting publishes. Call it when this node begins to serve the slot, or loses it. */
   retryQueued(slot: Slot, now: number): void {
     this.#slotsChangedAt = now;
-    const queue = this.#queues.get(slot) ?? [];
+    const queue = this.#queues.get(slot)?.requests ?? [];
     this.#queues.delete(slot);
     for (const request of queue) this.append(request, now);
   }
@@ -112,7 +114,7 @@ export class Owner {
   }
 
   expireQueued(): void {
-    for (const queue of this.#queues.values()) for (const request of queue.splice(0)) request.done(TIMED_OUT);
+    for (const { requests } of this.#queues.values()) for (const request of requests.splice(0)) request.done(TIMED_OUT);
   }
 
   get isPaused(): boolean {
@@ -157,7 +159,7 @@ export class Owner {
     if (refusedByState === KEY_EXISTS) return this.#refuseClaimAfterCommit(request, channel, now);
     if (refusedByState !== null) return this.#refuse(request, channel, refusedByState);
     if (request.entry.ifAbsent && this.#wasRefused(request)) return request.done(KEY_EXISTS);
-    if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
+    if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) return request.done(OVERLOADED);
     this.#appendToLog(
       request,
       channel ?? this.#store.addChannel(request.entry.channel, this.#store.slot(slot), now),
@@ -290,7 +292,7 @@ export class Owner {
     }
     // if the first try was this long ago, the message may have been stored, and its producer forgotten; half the TTL, to be safe
     const { deduplicator, options } = this.#store;
-    return firstTriedAt < Math.max(deduplicator.forgottenSeenAt, now - options.publisherTtlMs / 2)
+    return firstTriedAt < Math.max(deduplicator.forgottenSeenAt(entry.user), now - options.publisherTtlMs / 2)
       ? UNKNOWN_PUBLISHER
       : null;
   }
@@ -300,7 +302,7 @@ export class Owner {
       // it was committed, or retention would not have removed it
       const position = formatPosition(channel.head());
       request.done({ ok: true, id: request.entry.id, position, copies: this.#copies.requiredHolders });
-    } else if (this.#delivery.inFlight >= LIMITS.publishesInFlightMax) request.done(OVERLOADED);
+    } else if (!this.#inFlightShares.tryAdd(request.entry, this.#delivery.inFlight)) request.done(OVERLOADED);
     else {
       const { log } = this.#store.entries.partAt(channel, address);
       this.#delivery.onDuplicate(new WaitingPublish(request, channel, log, this.#store.entries.at(address), now));

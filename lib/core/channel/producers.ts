@@ -11,6 +11,9 @@ import { identityOf } from '../../wire/identity.js';
  */
 export const NO_STAMP = -0;
 
+/** Heap bytes of a producer, including its share of the map. */
+export const PRODUCER_BYTES = 90;
+
 /** What is remembered of one publisher session in one channel. */
 export interface Producer {
   readonly user: string;

@@ -26,11 +26,11 @@ import { SlotLog, type Writer } from './log.js';
 import { LongestLimits } from './longest-limits.js';
 import type { ChannelsOptions } from './options.js';
 import type { ChannelsPorts } from './ports.js';
+import { PRODUCER_BYTES } from './producers.js';
 import { SlotState } from './slot.js';
 
 /** Heap bytes of each such object, including its share of lists and maps, measured with one message in each channel. */
 const CHANNEL_BYTES = 420;
-const PRODUCER_BYTES = 90;
 const DELETION_BYTES = 150;
 const ADDRESS_BYTES = 12;
 /** The average bytes of an id in `KnownIds`. */
@@ -60,7 +60,10 @@ export class ChannelStore {
   readonly deduplicator: Deduplicator;
   readonly deletions: Deletions;
   readonly keys: KeyStore;
+  /** What the messages of each user take, with the channels to which only that user has written. */
   readonly userBytes: UserBytes;
+  /** What stays when a user's messages are gone: producers, and those of these channels that are empty. */
+  readonly userOverhead: UserBytes;
   readonly evictedNames: EvictedNames;
   /** For each slot, the stamp up to which readers of patterns were told that no entry will follow. */
   readonly closed: ClosedStamps;
@@ -92,9 +95,20 @@ export class ChannelStore {
     this.#slotsByNumber = new Array(options.slots);
     this.closed = new ClosedStamps(options.slots);
     this.userBytes = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
+    this.userOverhead = new UserBytes(options.historyBytesPerNode * HEAVY_USER_SHARE);
     this.evictedNames = new EvictedNames(options.historyBytesPerNode * EVICTED_NAMES_SHARE, options.slots);
-    this.deduplicator = new Deduplicator(this.entries, options.idTtlMs, ports.slices, this.entryAt.bind(this));
-    this.keys = new KeyStore(options, { slices: ports.slices, onPurged: (name) => this.#onPurged(name) });
+    this.deduplicator = new Deduplicator(
+      this.entries,
+      options.idTtlMs,
+      ports.slices,
+      this.entryAt.bind(this),
+      this.userOverhead,
+    );
+    this.keys = new KeyStore(options, {
+      slices: ports.slices,
+      userBytes: this.userBytes,
+      onPurged: (name) => this.#onPurged(name),
+    });
     this.deletions = new Deletions(this.entries, this.deduplicator, this.keys, ports.slices);
   }
 
@@ -325,11 +339,11 @@ export class ChannelStore {
     const { s, stamp, length } = entry;
     log.append(s, stamp, address);
     const known = this.deduplicator.add(channel, entry, log, now);
+    this.#chargeUser(channel, entry);
     channel.insert(address, part, entry, this.entries, now);
     this.slot(entry.slot).raiseStamp(stamp);
     this.closed.onStored(stamp);
     this.#count++;
-    if (entry.hasUser) this.userBytes.add(entry.user, length);
     this.#addedBytes += length;
     if (known !== null) this.deduplicator.hideDuplicate(channel, address, stamp, known);
     const isDisputed = this.#isDisputed(log, known);
@@ -344,6 +358,27 @@ export class ChannelStore {
     if (entry.isDeletion || channel.hasDeletions || (entry.hasTags && entry.valueStamp < stamp))
       this.deletions.onEntry(channel, address, askedAt, now);
     this.checkLimit(channel);
+  }
+
+  /** Moves the charge for the channel itself from one count of its only user to another. */
+  #chargeChannel({ soleUser, name }: Channel, from: UserBytes | null, to: UserBytes | null): void {
+    from?.addTo(soleUser, -CHANNEL_BYTES - name.length);
+    to?.addTo(soleUser, CHANNEL_BYTES + name.length);
+  }
+
+  /** Call it before the entry is inserted. */
+  #chargeUser(channel: Channel, entry: EntryReader): void {
+    const { userBytes } = this;
+    const user = entry.hasUser ? userBytes.keyOf(entry.user) : -1;
+    userBytes.addTo(user, entry.length);
+    if (channel.lastStamp === 0) {
+      channel.setSoleUser(user);
+      return this.#chargeChannel(channel, null, userBytes);
+    }
+    if (channel.length === 0) this.#chargeChannel(channel, this.userOverhead, userBytes);
+    if (channel.soleUser === user || channel.soleUser < 0) return;
+    this.#chargeChannel(channel, userBytes, null);
+    channel.setSoleUser(-1);
   }
 
   /** Whether readers may have got either entry of a message that is stored twice. If both are in one log, its owner has delivered only one. */
@@ -429,6 +464,7 @@ export class ChannelStore {
     if (entry.hasUser) this.userBytes.add(entry.user, -entry.length);
     if ((entry.hasTags || entry.isDeletion) && !channel.isCleared(entry)) this.keys.onRemoved(entry);
     channel.removeFirst(part, entry, reason);
+    if (channel.length === 0) this.#chargeChannel(channel, this.userBytes, this.userOverhead);
     this.entries.trimIds(channel);
     part.log.onEntryRemoved(now);
     this.entries.remove(address);
@@ -478,6 +514,7 @@ export class ChannelStore {
     this.deduplicator.onChannelForgotten(channel);
     this.#channels[channel.slot.number % CHANNEL_MAPS]!.delete(channel.name);
     this.#channelCount--;
+    this.#chargeChannel(channel, this.userOverhead, null);
     this.#channelBytes -= CHANNEL_BYTES + channel.name.length;
     this.slot(channel.slot.number).removeChannel(channel);
     this.#overLimit.delete(channel);

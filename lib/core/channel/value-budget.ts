@@ -5,6 +5,9 @@
 import { FairShares } from '../memory/fair-shares.js';
 import { bytesOfValue, type Newest } from './keys.js';
 
+/** Other nodes are asked to refuse a user who has an excess here, and holds more than this share of the memory. */
+const HEAVY_USER_SHARE = 1 / 8;
+
 export class ValueBudget {
   readonly bytesMax: number;
   readonly #shares: FairShares;
@@ -15,6 +18,8 @@ export class ValueBudget {
    */
   readonly #excess = new Map<string, number>();
   #excessBytes = 0;
+  /** Users of whom another node holds too much (../heavy-key-users.ts). */
+  readonly #refused = new Set<string>();
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax;
@@ -25,7 +30,23 @@ export class ValueBudget {
     return this.#bytes;
   }
 
+  /** Whether this node, as the owner, accepts a value of the user that takes this much more. */
   admits(user: string, growth: number): boolean {
+    return !this.#refused.has(user) && this.#hasRoom(user, growth);
+  }
+
+  setRefused(user: string, isRefused: boolean): void {
+    if (isRefused) this.#refused.add(user);
+    else this.#refused.delete(user);
+  }
+
+  /** The users whom other owners should refuse. */
+  *heavyUsers(): Iterable<string> {
+    for (const user of this.#excess.keys())
+      if (this.#shares.heldBy(user) > this.bytesMax * HEAVY_USER_SHARE && !this.#hasRoom(user, 1)) yield user;
+  }
+
+  #hasRoom(user: string, growth: number): boolean {
     return this.#shares.admits(user, growth, this.#countedBytes);
   }
 
@@ -40,7 +61,7 @@ export class ValueBudget {
     this.#bytes -= freedExcess;
     const added = growth + freedExcess;
     const user = after?.user ?? '';
-    if (user !== '' && added > 0 && !this.admits(user, added)) this.#addExcess(user, added);
+    if (user !== '' && added > 0 && !this.#hasRoom(user, added)) this.#addExcess(user, added);
     this.#bytes += added;
     this.#shares.add(user, bytesOfValue(after));
   }

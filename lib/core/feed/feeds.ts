@@ -135,6 +135,7 @@ export class Feeds {
 
   /** A message that is not stored. `isHereOnly`: it is only for the readers on this node, which need not own the channel. */
   onEphemeral(message: Entry, isHereOnly = false): void {
+    if (isHereOnly && this.#parts.heavyKeyUsers.take(message)) return;
     if (!isHereOnly) this.ephemeralRates.count(message.channel, message.time);
     const feed = isHereOnly ? this.#feeds.get(message.channel) : this.#localFeed(message.channel);
     feed?.deliverEphemeral(message, isHereOnly);

@@ -1,4 +1,5 @@
 /** The parts of the core that feeds call. */
+import type { Entry } from '../../wire/entry.js';
 import type { Basics } from '../basics.js';
 import type { Channels } from '../channel/channels.js';
 import type { ClusterClock } from '../clock.js';
@@ -14,6 +15,7 @@ export interface FeedParts extends Pick<Basics, 'self' | 'slices'> {
   readonly channels: Pick<Channels, 'serves' | 'hurry' | 'isReadable'>;
   readonly localReads: Pick<LocalReads, 'read' | 'head' | 'hasNews' | 'hasEnded'>;
   readonly remoteReads: RemoteReads;
+  readonly heavyKeyUsers: { take(message: Entry): boolean };
   readonly presence: {
     isTracked(channel: string): boolean;
     onFeedMovedHere(channel: string): void;

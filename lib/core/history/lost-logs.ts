@@ -47,7 +47,8 @@ export interface PositionCheck {
 export class LostLogs {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
-  readonly #searches = new Map<LogId, Search>();
+  /** By log. A client can make up any number of logs, so beyond `logSearchesMax` the logs of a slot share one search. */
+  readonly #searches = new Map<LogId | Slot, Search>();
   /** This node was started without seeds or stored members. */
   readonly #isFounder: boolean;
 
@@ -97,7 +98,7 @@ export class LostLogs {
         // the log reaches this far, so retention has removed the entry
         reason = 'age';
       } else {
-        const since = this.#searches.get(id)?.since ?? now;
+        const since = this.#searches.get(this.#keyOf(id, slot))?.since ?? now;
         if (!this.#isSearchOver(id, slot, now)) {
           const isRecent = now - Math.max(since, this.#copies.changedAt) < MEMBER_CHANGE_WAIT_MS;
           // what is here may be older than a deletion that the reader has got from the nodes that are away
@@ -137,12 +138,12 @@ export class LostLogs {
     const { lostLogSearchMs } = this.#store.options;
     const others = this.#copies.livePeers();
     if (others.length === 0 && this.#isAlone()) return true;
-    let search = this.#searches.get(id);
+    const key = this.#keyOf(id, slot);
+    let search = this.#searches.get(key);
     if (search === undefined || now - search.since > SEARCH_VALID_FACTOR * lostLogSearchMs) {
       this.#forgetOldSearches(now);
-      if (this.#searches.size >= LIMITS.logSearchesMax) return false;
       search = { since: now, slot, answered: new Set(), askAt: now };
-      this.#searches.set(id, search);
+      this.#searches.set(key, search);
     }
     if (now >= search.askAt) {
       search.askAt = now + lostLogSearchMs / 2;
@@ -156,6 +157,10 @@ export class LostLogs {
     if (now - Math.max(search.since, this.#copies.changedAt) < lostLogSearchMs) return false;
     const hasTimedOut = now - search.since >= SEARCH_MAX_FACTOR * lostLogSearchMs;
     return hasTimedOut || others.every((peer) => search.answered.has(peer.id));
+  }
+
+  #keyOf(id: LogId, slot: Slot): LogId | Slot {
+    return this.#searches.has(id) || this.#searches.size < LIMITS.logSearchesMax ? id : slot;
   }
 
   /** Whether this node seems to have always been alone, so that no other can hold anything. */
@@ -174,7 +179,9 @@ export class LostLogs {
 
   #forgetOldSearches(now: number): void {
     for (const [id, { since }] of this.#searches) {
-      if (now - since > SEARCH_VALID_FACTOR * this.#store.options.lostLogSearchMs) this.#searches.delete(id);
+      // the oldest come first
+      if (now - since <= SEARCH_VALID_FACTOR * this.#store.options.lostLogSearchMs) return;
+      this.#searches.delete(id);
     }
   }
 }

@@ -60,12 +60,13 @@ export class QueueShares {
     this.#max = max;
   }
 
-  /** Counts one more item of the user, or returns false if it must be refused. */
-  tryAdd(user: string, queueLength: number): boolean {
+  /** Counts the item for its user, or returns false if it must be refused. */
+  tryAdd(item: { readonly user: string }, queueLength: number): boolean {
     if (queueLength < this.#max * OPEN_SHARE) {
       this.#shares = null;
       return true;
     }
+    const { user } = item;
     this.#shares ??= new FairShares(this.#max);
     if (!this.#shares.admits(user, 1, queueLength)) return false;
     this.#shares.add(user, 1);

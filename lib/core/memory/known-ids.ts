@@ -5,6 +5,7 @@
  */
 import { LIMITS } from '../../wire/limits.js';
 import { hash32 } from '../../wire/slot.js';
+import { QueueShares } from './fair-shares.js';
 
 const SIZE_INITIAL = 64;
 
@@ -94,6 +95,11 @@ export class RecentIds {
     this.#max = max;
   }
 
+  /** The hashes that were added since the last call of `forgetEarlier`. */
+  get latestCount(): number {
+    return this.#latest.size;
+  }
+
   has(hash: number): boolean {
     return this.#latest.has(hash) || this.#earlier.has(hash);
   }
@@ -117,6 +123,9 @@ export class KnownIds {
   readonly #duplicates = new Map<number, number>();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
   readonly #removed = new RecentIds(LIMITS.removedIdsMax);
+  readonly #shares = new QueueShares(LIMITS.removedIdsMax);
+  /** The same for users who would otherwise push out the ids of all others. Null until there is such a user. */
+  #removedOfHeavy: RecentIds | null = null;
 
   /** Number of ids of messages in history. */
   get heldCount(): number {
@@ -124,7 +133,7 @@ export class KnownIds {
   }
 
   has(hash: number): boolean {
-    return this.#held.has(hash) || this.#removed.has(hash);
+    return this.#held.has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
   }
 
   /** Call it for each entry with the id, which stays taken until `delete` was called as often. */
@@ -141,9 +150,11 @@ export class KnownIds {
     else this.#duplicates.set(hash, duplicates - 1);
   }
 
-  markRemoved(hash: number): void {
+  markRemoved(hash: number, message: { readonly user: string }): void {
     this.delete(hash);
-    this.#removed.add(hash);
+    if (this.#shares.tryAdd(message, this.#removed.latestCount)) return this.#removed.add(hash);
+    this.#removedOfHeavy ??= new RecentIds(LIMITS.removedIdsMax);
+    this.#removedOfHeavy.add(hash);
   }
 
   /** Another node has removed a message with this id. */
@@ -154,6 +165,7 @@ export class KnownIds {
   /** Forgets the ids of messages that were removed before the previous call. */
   forgetEarlier(): void {
     this.#removed.forgetEarlier();
+    this.#removedOfHeavy?.forgetEarlier();
   }
 }
 

@@ -26,6 +26,7 @@ export class UserBytes {
     this.addTo(this.keyOf(user), bytes);
   }
 
+  /** `key`: from `keyOf`. */
   addTo(key: number, bytes: number): void {
     if (key < 0) return;
     const wasHeavy = this.isHeavy(key);
@@ -36,7 +37,11 @@ export class UserBytes {
   }
 
   isHeavy(key: number): boolean {
-    return this.#bytes[key]! > this.#bytesMax;
+    return key >= 0 && this.#bytes[key]! > this.#bytesMax;
+  }
+
+  get hasHeavyUsers(): boolean {
+    return this.#heavy.size > 0;
   }
 
   /** The keys of the heavy users, heaviest first. */

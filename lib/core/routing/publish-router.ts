@@ -24,6 +24,7 @@ import type { Lease } from '../channel/lease.js';
 import type { ClusterClock } from '../clock.js';
 import type { EarlyInterests } from '../feed/early-interests.js';
 import type { Feeds } from '../feed/feeds.js';
+import { QueueShares } from '../memory/fair-shares.js';
 import { NumberedList } from '../memory/numbered-list.js';
 import type { PatternSources } from '../patterns/sources.js';
 import type { PeerNetwork } from '../peer-network.js';
@@ -221,6 +222,7 @@ export class PublishRouter {
   /** For each recent peer, a number that identifies its current link. It changes when the link breaks or a new one opens. */
   readonly #linkNumbers = new Map<NodeId, number>();
   #linkCount = 0;
+  readonly #shares = new QueueShares(LIMITS.publishesInFlightMax);
 
   constructor(parts: RouterParts) {
     this.#parts = parts;
@@ -236,7 +238,7 @@ export class PublishRouter {
       return request.done(NOT_UPGRADED);
     if (request.kind === 'ephemeral') return this.#publishEphemeral(request, now);
     if (this.#parts.channels.lease.isLost(now)) return request.done(OUT_OF_TOUCH);
-    if (this.inFlight >= LIMITS.publishesInFlightMax) return request.done(OVERLOADED);
+    if (!this.#shares.tryAdd(request, this.inFlight)) return request.done(OVERLOADED);
     const slot = this.#parts.placement.slotOf(request.channel);
     const { firstTriedAt } = request;
     const publish = new RoutedPublish(

@@ -1,7 +1,7 @@
 /** A subscription of the app in whose process the node runs to all channels that match a pattern. */
 import { EventEmitter } from 'node:events';
 import { historyAnswer } from '../../core/history/history-answer.js';
-import { ALL_GRANTS } from '../../core/session/grants.js';
+import { APP_GRANTS } from '../../core/session/grants.js';
 import type { WireMessage } from '../../wire/client.js';
 import { wireMessageOf } from '../../wire/codec-client.js';
 import type { PageAnswer, PageQuestion } from '../../wire/pattern-pages.js';
@@ -56,7 +56,7 @@ export class AppPatternSubscription<T = unknown>
 
   async #ask({ channel, match, after = 'now', wait = 0 }: PageQuestion, context: NodeContext): Promise<PageAnswer> {
     if (match === undefined) return historyAnswer(await readHistory(context, channel, after, 1), wireMessageOf);
-    const client = { user: '', grants: ALL_GRANTS, firstConnectedAt: Date.now() };
+    const client = { user: '', grants: APP_GRANTS, firstConnectedAt: Date.now() };
     const page = await readPageOrState({ context, client, match, waits: this.#waits }, after, wait * 1_000);
     return { ...page, messages: page.messages.map(({ entry, position }) => ({ ...wireMessageOf(entry), position })) };
   }

@@ -8,7 +8,9 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { NodeOptions } from '../../config/options.js';
+import { QueueShares } from '../../core/memory/fair-shares.js';
 import { FairQueue } from '../../core/session/fair-queue.js';
+import { ANONYMOUS } from '../../wire/entry.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
 import type { Fields } from '../../wire/json.js';
@@ -45,6 +47,7 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   #openDecisions = 0;
   /** For each question about a channel that has not been sent yet, the function that sends it. */
   readonly #waitingDecisions = new FairQueue<() => void, never>();
+  readonly #waitingShares = new QueueShares(LIMITS.authCallsWaitingMax);
 
   /** `warn` logs a warning for operators. */
   constructor(options: Pick<NodeOptions, 'authUrl' | 'apiKey' | 'trustProxy'>, warn: (text: string) => void) {
@@ -101,7 +104,8 @@ export class AuthService implements Required<Pick<Embedding, 'authenticate' | 'a
   /** Resolves when the app may get another question. The queue is fair, because one user may cause thousands of questions. */
   async #waitToAsk(user: string): Promise<void> {
     if (this.#openDecisions < OPEN_DECISIONS_MAX) this.#openDecisions++;
-    else if (this.#waitingDecisions.size >= LIMITS.authCallsWaitingMax) throw plainError('overloaded');
+    else if (!this.#waitingShares.tryAdd({ user: user || ANONYMOUS }, this.#waitingDecisions.size))
+      throw plainError('overloaded');
     else await new Promise<void>((resolve) => this.#waitingDecisions.add(resolve, user, ''));
   }
 

@@ -6,7 +6,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Permissions } from '../../core/access/permissions.js';
 import { publishForbidden } from '../../core/access/refusal-reason.js';
 import type { ClientAccess } from '../../core/access/revocations.js';
-import { checkMayEnd, senderOf } from '../../core/session/grants.js';
+import { FairShares } from '../../core/memory/fair-shares.js';
+import { accountOf, checkMayEnd, senderOf } from '../../core/session/grants.js';
 import type { PublishItem } from '../../wire/client.js';
 import { plainError } from '../../wire/error-meanings.js';
 import { HalodError } from '../../wire/errors.js';
@@ -53,7 +54,7 @@ export class PublishChecks {
   readonly #pending = new Map<string, Promise<Verdict>>();
   /** While messages may be sent again: the numbered ones that the hook has passed, and each session's last one if it has failed. */
   readonly #remembered = new Map<string, Verdict>();
-  #rememberedBytes = 0;
+  readonly #rememberedBytes = new FairShares(REMEMBERED_BYTES_MAX);
 
   constructor(context: () => CheckContext) {
     this.#context = context;
@@ -93,7 +94,7 @@ export class PublishChecks {
       if (this.#pending.get(key) !== verdict) return;
       this.#pending.delete(key);
       // later numbers may be on their way, and the app must not see them first
-      if (last?.checked.error && sent.seq !== undefined) this.#remember(key, last);
+      if (last?.checked.error && sent.seq !== undefined) this.#remember(call.client, key, last);
     };
     this.#pending.set(key, verdict);
     verdict.then(forget, () => forget());
@@ -123,7 +124,7 @@ export class PublishChecks {
     if (!isNext) await publishHook.checkOrder(user, item);
     this.#checkTurn(item, call.authorizedAt);
     const checked = await publishHook.check(client, user, item).catch((error) => noteFailure(call, error));
-    if (seq > 0) this.#remember(key + seq, { sent: item, checked });
+    if (seq > 0) this.#remember(client, key + seq, { sent: item, checked });
     return checked;
   }
 
@@ -146,14 +147,15 @@ export class PublishChecks {
       throw new HalodError('too-many', 'the application was busy with earlier messages; try again');
   }
 
-  #remember(key: string, verdict: Verdict): void {
+  #remember({ user, grants }: Client, key: string, verdict: Verdict): void {
+    const account = accountOf(user, grants);
     const bytes = VERDICT_BYTES + verdict.sent.data.length + verdict.checked.data.length;
-    if (this.#rememberedBytes + bytes > REMEMBERED_BYTES_MAX) return;
+    if (!this.#rememberedBytes.admits(account, bytes)) return;
     this.#remembered.set(key, verdict);
-    this.#rememberedBytes += bytes;
+    this.#rememberedBytes.add(account, bytes);
     setTimeout(() => {
       this.#remembered.delete(key);
-      this.#rememberedBytes -= bytes;
+      this.#rememberedBytes.add(account, -bytes);
     }, TIMEOUTS.publishDeadlineMs).unref();
   }
 }

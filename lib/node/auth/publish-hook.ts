@@ -1,12 +1,13 @@
 /** Shows the app each message of a client before it is stored: to the schema of its channel, then to `onPublish` or `--publish-url`. */
 
 import type { NodeOptions, StandardSchema } from '../../config/options.js';
+import { FairShares } from '../../core/memory/fair-shares.js';
 import { matches } from '../../core/pattern.js';
 import type { Grants } from '../../core/session/types.js';
 import type { AppendRequest, AppendResult } from '../../core/types.js';
 import { encodeBase64 } from '../../wire/base64.js';
 import type { Data, PublishItem } from '../../wire/client.js';
-import { messageIdOf } from '../../wire/entry.js';
+import { ANONYMOUS, messageIdOf } from '../../wire/entry.js';
 import { HalodError } from '../../wire/errors.js';
 import { type Fields, parseMessages, replaceTokens, TOO_DEEP, tooDeep } from '../../wire/json.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -189,10 +190,10 @@ async function validate(schema: StandardSchema, data: unknown): Promise<unknown>
 /** `onPublish` for an app in any language. */
 function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublish {
   const { publishUrl } = options;
-  let openCalls = 0;
-  const post = async (body: string): Promise<{ readonly response: Response; readonly text: string }> => {
-    if (openCalls >= LIMITS.authCallsMax) throw new NoAnswer('overloaded', 'too many questions to the application');
-    openCalls++;
+  const openCalls = new FairShares(LIMITS.authCallsMax);
+  const post = async (user: string, body: string): Promise<{ readonly response: Response; readonly text: string }> => {
+    if (!openCalls.admits(user)) throw new NoAnswer('overloaded', 'too many questions to the application');
+    openCalls.add(user, 1);
     try {
       // a reload may have replaced the key
       const [apiKey] = options.apiKey;
@@ -205,7 +206,7 @@ function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublis
     } catch (error) {
       return fail(error);
     } finally {
-      openCalls--;
+      openCalls.add(user, -1);
     }
   };
   const fail = (error: unknown): never => {
@@ -215,7 +216,7 @@ function postingTo(options: NodeOptions, warn: (text: string) => void): OnPublis
   };
   return async (who, channel, data, about) => {
     const fields = JSON.stringify({ ...who, channel, ...about });
-    const { response, text } = await post(`${fields.slice(0, -1)},${dataFields(data)}}`);
+    const { response, text } = await post(who.user || ANONYMOUS, `${fields.slice(0, -1)},${dataFields(data)}}`);
     if (!response.ok) throw new Error(reasonIn(text));
     if (text.length > ANSWER_CHARACTERS_MAX) {
       warn('--publish-url: its answer is too long, so the message is refused');

@@ -53,6 +53,10 @@ export abstract class ClientConnection
     context.stats.clientsAccepted++;
   }
 
+  get user(): string {
+    return this.#user;
+  }
+
   /** Its name for operators. */
   abstract get transport(): string;
   abstract close(code: number, reason: string): void;

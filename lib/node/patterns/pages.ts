@@ -2,6 +2,7 @@
 import type { ClientAccess } from '../../core/access/revocations.js';
 import type { PatternStatePage } from '../../core/patterns/questions.js';
 import type { PatternPage } from '../../core/patterns/reads.js';
+import { accountOf } from '../../core/session/grants.js';
 import { HistoryMessage } from '../../wire/codec-client.js';
 import { HalodError } from '../../wire/errors.js';
 import { LIMITS } from '../../wire/limits.js';
@@ -70,7 +71,8 @@ export async function readPage(
 }
 
 function readItems(reading: PatternReading, after: string, waitMs: number, limit: number): Promise<PatternPage> {
-  const { context, match, waits } = reading;
+  const { context, client, match, waits } = reading;
+  const user = accountOf(client.user, client.grants);
   return query<PatternPage>(context, (answer) => {
     if (waits.isClosed) throw readerGone();
     const abort = (): void => {
@@ -81,7 +83,7 @@ function readItems(reading: PatternReading, after: string, waitMs: number, limit
       waits.delete(abort);
       answer(result);
     };
-    const read = { choice: { names: [match], isLiteral: false }, after, limit, waitMs };
+    const read = { choice: { names: [match], isLiteral: false }, after, limit, waitMs, user };
     const withdraw = context.core.many(({ reads }) => reads.read(read, done), context.now());
     waits.add(abort);
   });

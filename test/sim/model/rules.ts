@@ -175,7 +175,10 @@ class Judge {
       case 'bad-request':
         return earlier.some(({ key, id }) => key !== undefined && id === write.target);
       case 'keys-full':
-        return this.#bytesAt(returnedAt) + write.bytes + 2_000 > this.#settings.memoryBytes / 2;
+        // keys get half of the memory, and a user may be refused at three quarters of that
+        return (
+          this.#bytesAt(returnedAt) + write.bytes + 2_000 > this.#settings.memoryBytes * (write.user ? 3 / 8 : 1 / 2)
+        );
       default:
         return undefined;
     }
