@@ -17,6 +17,7 @@ import type { GroupDesk } from './groups/group-desk.js';
 import type { Trend } from './inspection/trend.js';
 import type { UserLog } from './inspection/user-log.js';
 import type { Quotas } from './limits/quotas.js';
+import type { MemberSettings } from './settings/member-settings.js';
 import type { SourceList } from './sources/status.js';
 import type { Stats } from './stats.js';
 import type { ClientBacklogs } from './transports/backlog.js';
@@ -28,6 +29,7 @@ import type { WriteQueue } from './transports/write-queue.js';
 export interface NodeContext {
   readonly core: Core;
   readonly options: NodeOptions;
+  readonly settings: Pick<MemberSettings, 'countDiffering' | 'retentionOptions'>;
   readonly url: string;
   readonly stats: Stats;
   readonly authenticator: Authenticator;

@@ -34,6 +34,7 @@ import { createLog, type Log } from './log.js';
 import type { NodeContext } from './node-context.js';
 import { CryptoRandom } from './random.js';
 import { Scheduler } from './scheduler.js';
+import { MemberSettings } from './settings/member-settings.js';
 import type { Sources } from './sources/sources.js';
 import { Stats } from './stats.js';
 import { Disk } from './store/disk.js';
@@ -98,6 +99,7 @@ export class Node extends AppCalls {
   #core!: Core;
   #links!: PeerLinks;
   #linkWarnings!: LinkWarnings;
+  #settings!: MemberSettings;
   #log!: Log;
   #boundary!: Boundary;
   #context!: NodeContext;
@@ -280,9 +282,10 @@ export class Node extends AppCalls {
     const serving = whenServing(this);
     this.#links = this.#createLinks();
     this.#core = this.#createCore(this.options, this.#identity, this.#url, this.#createPorts());
+    this.#settings = this.#createSettings();
     this.#startedAt = this.#scheduler.now();
     this.#stopOnFailure(() => {
-      this.#disk!.restore(this.#core, this.#startedAt);
+      this.#settings.start(this.#startedAt);
       this.#accessControl.revoker.restore(this.#core);
       // reading the disk may have taken seconds, which must not count as time in which no other node answered
       this.#core.start(this.#scheduler.now());
@@ -348,12 +351,26 @@ export class Node extends AppCalls {
     };
   }
 
+  #step(act: (now: number) => void): void {
+    if (this.#stopping !== null || this.#failure !== null) return;
+    this.#stopOnFailure(() => act(this.#scheduler.now()));
+    this.#scheduler.requestFlush();
+  }
+
+  #createSettings(): MemberSettings {
+    const self = { id: this.id, generation: this.#identity.generation, url: this.#isWorker ? '' : this.#url };
+    return new MemberSettings(this.options, self, {
+      core: this.#core,
+      disk: this.#disk!,
+      now: () => this.#scheduler.now(),
+      step: (act) => this.#step(act),
+      announce: (announcement) => this.#links.announce(announcement),
+      warn: (text) => this.#warnings.warnOfCluster(text),
+    });
+  }
+
   #createLinks(): PeerLinks {
-    const step = (act: (now: number) => void): void => {
-      if (this.#stopping !== null || this.#failure !== null) return;
-      this.#stopOnFailure(() => act(this.#scheduler.now()));
-      this.#scheduler.requestFlush();
-    };
+    const step = this.#step.bind(this);
     const hasKeys = (): boolean => this.#core.channels.store.keys.wasUsed;
     const self = localNode(this.options, this.#identity, this.#url, this.#secrets, hasKeys);
     const warnings = new LinkWarnings(self, this.options.bootstrap, this.#isWorker, {
@@ -368,8 +385,11 @@ export class Node extends AppCalls {
         tls: () => this.#listeners.certificate.clientOptions,
         onUp: (peer, dialled) => {
           warnings.onUp(peer, dialled);
+          this.#settings.onLinkUp(peer);
           step((now) => this.#core.onLinkUp(peer.id, peer.generation, now, dialled, peer.wire));
         },
+        announcement: () => this.#settings.announcement(),
+        onAnnouncement: (peer, announcement) => this.#settings.onAnnouncement(peer, announcement),
         onDown: (peer, why) => step((now) => this.#core.onLinkDown(peer, why, now)),
         onQuiet: (peer) => step((now) => this.#core.onLinkQuiet(peer, now)),
         onDialFailed: (seed, why, end) => {
@@ -400,6 +420,9 @@ export class Node extends AppCalls {
     return {
       get core() {
         return node.#core;
+      },
+      get settings() {
+        return node.#settings;
       },
       get sources() {
         return node.#sources;
@@ -489,6 +512,7 @@ export class Node extends AppCalls {
     // a node that is closed during its start has no links yet
     (this.#links as PeerLinks | undefined)?.stop();
     (this.#linkWarnings as LinkWarnings | undefined)?.stop();
+    (this.#settings as MemberSettings | undefined)?.stop();
     // a drain has closed the ports already, and keeps the connections until it can tell `halod drain` that --data is unlocked
     const wasDrained = this.#draining !== null;
     if (!wasDrained) await this.#listeners.close();
@@ -541,6 +565,7 @@ export class Node extends AppCalls {
     this.#pinger.shutDown();
     this.#links.stop();
     this.#linkWarnings.stop();
+    this.#settings.stop();
     this.#scheduler.stop();
     this.#identity
       .raiseGeneration(generation)

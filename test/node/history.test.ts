@@ -103,7 +103,14 @@ test('after a restart, the core first gets the records that the node wrote', asy
   t.deepEqual(second.core.restored, ['a', 'b']);
   t.is(second.node.restored?.messages, 2);
   await second.node.close();
-  t.deepEqual((await readdir(data)).sort(), ['generation', 'history-000002.log', 'identity.key', 'members']);
+  t.deepEqual((await readdir(data)).sort(), [
+    'generation',
+    'history-000002.log',
+    'identity.key',
+    'last-held',
+    'members',
+    'retention.json',
+  ]);
 });
 
 test('a node that starts over with a higher generation keeps its history', async (t) => {

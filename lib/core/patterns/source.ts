@@ -6,7 +6,6 @@ import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import { gapItem, type PatternItem } from '../../wire/pattern-items.js';
 import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { Channels } from '../channel/channels.js';
-import { ruleOf } from '../channel/options.js';
 import { PatternBacklog } from './backlog.js';
 import { bytesOfItem, fieldsOf, RANKS } from './items.js';
 import type { LateEntries } from './late-entries.js';
@@ -100,7 +99,7 @@ export class PatternSource {
   /** Selected channels with entries up to this stamp may have been forgotten, here or on an earlier owner, and so report no gap. */
   #forgottenUpTo(now: number): number {
     const { store } = this.#channels;
-    const { messages, ageMs } = ruleOf(store.options, this.selection.pattern).history;
+    const { messages, ageMs } = store.limits.knownOf(this.selection.pattern);
     const keptMs = Math.max(store.options.emptyChannelTtlMs, messages === 0 ? 0 : ageMs);
     return Math.max(store.evictedUpTo, store.stampAt(now) - keptMs * STAMPS_PER_MS);
   }

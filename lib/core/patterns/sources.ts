@@ -9,7 +9,6 @@ import type { PatternPlace } from '../../wire/pattern-position.js';
 import type { PatternMessageOf } from '../../wire/patterns.js';
 import type { Channel } from '../channel/channel.js';
 import type { Channels } from '../channel/channels.js';
-import { longestAgeMs } from '../channel/options.js';
 import { COST, type Work } from '../slices.js';
 import { visitChannels } from './backlog.js';
 import { RANKS } from './items.js';
@@ -195,7 +194,7 @@ export class PatternSources {
     this.#sweepAt = now + IDLE_MS / 3;
     const { store } = this.#parts.channels;
     // a reader before this stamp gets a gap for all channels anyway
-    const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, longestAgeMs(store.options)));
+    const oldest = store.stampAt(now - Math.max(store.options.emptyChannelTtlMs, store.limits.longestAgeMs));
     this.#late.forgetBefore(oldest);
     this.#notes.forgetBefore(oldest);
     for (const stream of this.#streams.values()) if (now - stream.pulledAt > IDLE_MS) this.#drop(stream);

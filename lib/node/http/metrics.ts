@@ -87,6 +87,7 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_members',
   'halod_nodes_wanted',
   'halod_ready',
+  'halod_settings_differ',
 ];
 
 /**
@@ -163,6 +164,7 @@ export class Metrics {
     );
     const ready = gauge('halod_ready', '1 while this node serves clients');
     this.#addSources(registry, Counter, Gauge);
+    this.#addSettings(registry, Gauge);
     this.#collectGroups = addGroupMetrics(this.#context, registry, Counter, Gauge);
     this.#collect = () => {
       const { core, stats } = this.#context;
@@ -193,6 +195,18 @@ export class Metrics {
       ready.set(core.state === 'serving' ? 1 : 0);
     };
     return registry;
+  }
+
+  #addSettings(registry: Registry, gauge: typeof Gauge): void {
+    const metric: Gauge = new gauge({
+      name: 'halod_settings_differ',
+      help: 'Live members that differ from this node in a setting',
+      registers: [registry],
+      labelNames: ['setting'],
+      collect: () => {
+        for (const [setting, members] of this.#context.settings.countDiffering()) metric.set({ setting }, members);
+      },
+    });
   }
 
   #addSources(registry: Registry, counter: typeof Counter, gauge: typeof Gauge): void {

@@ -1,5 +1,4 @@
 /** What this node knows of channels. It counts its own readers of any channel, and all else only of those that it owns. */
-import { ruleOf } from '../../core/channel/options.js';
 import type { Core } from '../../core/node.js';
 import { isOfSource } from '../../core/session/grants.js';
 import { SessionReader } from '../../core/session/session.js';
@@ -63,7 +62,7 @@ export class LocalChannels {
     if (!this.#owns(name)) return { ...figures!, users, lastPublished: null, retention: null };
     const { store } = this.#core.channels;
     const lastPublished = Math.floor((store.channel(name)?.lastStamp ?? 0) / STAMPS_PER_MS) || null;
-    const retention = { ...ruleOf(store.options, name).history, keys: store.keys.limitsOf(name).keys };
+    const retention = { ...store.limits.knownOf(name), keys: store.keys.limitsOf(name).keys };
     return { ...figures!, users, lastPublished, retention };
   }
 

@@ -59,14 +59,9 @@ export class LinkWarnings {
   onUp(peer: LinkPeer, seed: string | undefined): void {
     this.#hasHadLink = true;
     if (seed !== undefined) this.#failures.delete(seed);
-    const { url, settings } = this.#self;
+    const { url } = this.#self;
     if (peer.url === url && !this.#isWorker)
       this.#warn(`another node has the URL ${url} too; set --advertise to an address that leads to this node alone`);
-    if (peer.retention === settings.retention) return;
-    const options = '--history, --history-bytes, --history-age and --channels';
-    this.#warn(
-      `${peer.url} has other history limits than this node: use the same ${options} on both; until then the shorter history applies`,
-    );
   }
 
   onUnreachable(peer: NodeId, url: string): void {

@@ -27,11 +27,7 @@ export class Disk {
     const journal = options.data === '' ? null : await JournalFiles.open(options.data, options, events, stats);
     try {
       const warn = (text: string): void => events.onWarning(text, false);
-      return new Disk(
-        journal,
-        await MembersFile.open(options.data, warn),
-        await RetentionFile.open(options, warn),
-      );
+      return new Disk(journal, await MembersFile.open(options.data, warn), await RetentionFile.open(options, warn));
     } catch (error) {
       await journal?.close();
       throw error;

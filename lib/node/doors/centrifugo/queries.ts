@@ -1,5 +1,4 @@
 /** History and presence with the meaning that they have in Centrifugo, for its clients and for its server API. */
-import { ruleOf } from '../../../core/channel/options.js';
 import { historyPlace } from '../../../wire/after.js';
 import { type Entry, positionAfter } from '../../../wire/entry.js';
 import { HalodError } from '../../../wire/errors.js';
@@ -36,7 +35,7 @@ export interface PublicationPage extends StreamPosition {
 const READS_MAX = 16;
 
 export function keepsHistory({ core }: NodeContext, channel: string): boolean {
-  return ruleOf(core.channels.store.options, channel).history.messages > 0;
+  return core.channels.store.limits.knownOf(channel).messages > 0;
 }
 
 /** The position after the channel's newest entry. @throws HalodError */
