@@ -1,73 +1,160 @@
 /**
- * `halod backup`: writes the history of every node to one file, in the format of a node's data directory. A message that several
- * nodes hold appears several times. That is harmless: duplicates are merged when the file is read.
+ * `halod backup`: writes the history of every node to one file, in the format of a node's data directory, and then an end mark. A
+ * message that several nodes hold appears several times. That is harmless: duplicates are merged when the file is read.
  */
 
-import { createWriteStream } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
-import { Readable, type Writable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
-import { isLive } from '../core/membership/types.js';
-import { headerOf, NewerFormatError, parseHeader } from '../node/store/header.js';
-import { frameOf, replaceHeader } from '../node/store/records.js';
-import { CommandError } from './failure.js';
-import { formatCount, note, printJson, printLine } from './output.js';
-import { type CommonOptions, getCluster, nodeUrl, openStream } from './request.js';
+import { randomBytes } from 'node:crypto';
+import { existsSync, fstatSync, fsyncSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { open, rename } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { joinRevocations } from '../node/auth/revocation-file.js';
+import { type EndMark, endMarkOf, type LackingNode } from '../node/store/backup-file.js';
+import { syncToDisk } from '../node/store/directory.js';
+import { headerOf } from '../node/store/header.js';
+import { Format1Converter } from '../node/store/legacy.js';
+import { frameOf } from '../node/store/records.js';
+import { hasChanged, type ReachedNode, reasonOf, type Survey, survey } from './backup-survey.js';
+import { CommandError, UsageError } from './failure.js';
+import { NodeBackup } from './node-backup.js';
+import { countOf, escaped, formatCount, note, printJson, printLine } from './output.js';
+import type { CommonOptions } from './request.js';
+import { undoOnFailure } from './undo.js';
 
-export async function runBackup(file: string, options: CommonOptions): Promise<void> {
-  const { nodes, self } = await getCluster(options);
-  // for the node that answered, use the address from the command line: its advertised one may not be reachable from here
-  const urls = nodes.filter(isLive).map(({ id, url }) => (id === self ? nodeUrl(options.node) : url));
-  if (file === '-') {
-    const bytes = await writeHistory(urls, options, process.stdout, { end: false });
-    note(`${formatCount(bytes)} bytes of ${formatCount(urls.length)} nodes`);
-    return;
-  }
-  const unfinished = `${file}.unfinished`;
-  try {
-    const bytes = await writeHistory(urls, options, createWriteStream(unfinished, { mode: 0o600 }));
-    await rename(unfinished, file);
-    if (options.json) printJson({ file, bytes, nodes: urls.length });
-    else printLine(`${file} holds the history of ${formatCount(urls.length)} nodes, ${formatCount(bytes)} bytes`);
-  } finally {
-    await rm(unfinished, { force: true });
+/** A backup waits this long for a cluster that is changing. That is enough for a dead node to be declared failed. */
+const SETTLE_MS = 10_000;
+const SURVEY_INTERVAL_MS = 1_000;
+const STDOUT = 1;
+
+type BackupOptions = CommonOptions & { readonly partial?: true };
+type Write = (bytes: Uint8Array) => Promise<void>;
+
+export async function runBackup(file: string, options: BackupOptions): Promise<void> {
+  const found = await surveyWhenSettled(options);
+  let bytes = 0;
+  const fill = (write: Write): Promise<EndMark> =>
+    writeBackup(found, options, (record) => {
+      const frame = frameOf(record);
+      bytes += frame.length;
+      return write(frame);
+    });
+  const end = await (file === '-' ? intoStdout(fill) : intoFile(file, fill));
+  const { lacks, isWhole } = end;
+  const nodes = end.options.length;
+  if (file === '-') note(`${formatCount(bytes)} bytes of ${countOf(nodes, 'node')}`);
+  else if (options.json) printJson({ file, bytes, nodes, whole: isWhole, lacks: lacks.map(({ id }) => id) });
+  else printLine(`${escaped(file)} holds the history of ${countOf(nodes, 'node')}, ${formatCount(bytes)} bytes`);
+  for (const line of shortcomingsOf(end)) note(line);
+}
+
+/** What a user has to know about a backup, as lines to print. */
+export function shortcomingsOf({ lacks, isWhole, revocations }: EndMark): string[] {
+  const lines = lacks.map((node) => `missing: ${describe(node)}`);
+  if (!isWhole) lines.push('the backup is partial: acknowledged messages may be missing');
+  else if (lacks.length > 0) lines.push('the backup is whole, because the other nodes have copies of all messages');
+  if (revocations === null)
+    lines.push(
+      'the backup has no revocations, because it is of a release before 1.0.0-rc.4; ' +
+        'copy revocations.json from the --data of a node, or revoked tokens work again after a restore',
+    );
+  return lines;
+}
+
+function describe({ id, url, reason }: LackingNode): string {
+  return escaped(`node ${id} at ${url} ${reason}`);
+}
+
+function incomplete(doubt: string, lacks: readonly LackingNode[]): CommandError {
+  const lines = [
+    `the backup may lack acknowledged messages, because ${doubt}`,
+    ...lacks.map((n) => `  ${describe(n)}`),
+  ];
+  const advice = 'try again when the cluster is whole, or save what is left to another file with --partial';
+  return new CommandError('incomplete', [...lines, advice].join('\n'), true);
+}
+
+async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
+  if (options.partial) return survey(options, true);
+  for (const end = performance.now() + SETTLE_MS; ; await pause(SURVEY_INTERVAL_MS)) {
+    const found = await survey(options, false);
+    if (found.doubt === null && found.isSettled) return found;
+    if (performance.now() < end) continue;
+    if (found.doubt === null) return found;
+    throw incomplete(found.doubt, found.lacks);
   }
 }
 
-/** Returns the number of bytes. `end: false` leaves the stream open, as stdout must be. */
-async function writeHistory(
-  urls: readonly string[],
-  options: CommonOptions,
-  to: Writable,
-  { end = true } = {},
-): Promise<number> {
-  let bytes = 0;
-  async function* parts(): AsyncGenerator<Uint8Array> {
-    for (const [i, url] of urls.entries()) {
-      const answer = await openStream({ ...options, node: url }, '/v1/backup');
-      const replace = (record: Uint8Array): Uint8Array => {
-        const header = parseHeader(record, `the history of ${url}`);
-        if (header === null) throw new CommandError('damaged', `${url} did not answer with a backup`);
-        // the file has one header, with the newest format that a node may have sent; format 1 needs its own for the conversion
-        return i > 0 ? new Uint8Array(0) : frameOf(header.records === null ? record : headerOf(header));
-      };
-      for await (const part of replaceHeader(answer, replace)) {
-        bytes += part.length;
-        yield part;
-      }
+/** @throws CommandError before the end mark is written, unless the backup is whole or may be partial */
+async function writeBackup(found: Survey, { partial }: BackupOptions, write: Write): Promise<EndMark> {
+  const { cluster, reached } = found;
+  await write(headerOf(cluster));
+  const converter = new Format1Converter();
+  const ends = new Map<string, EndMark | null>();
+  const unread = new Map<string, LackingNode>();
+  // what a node is handing over is read before the nodes that receive it, or it could pass from one to the other unseen
+  for (const node of [...reached.filter(({ source }) => source?.isHandingOver), ...reached]) {
+    try {
+      ends.set(node.id, await copyNode(node, write, converter));
+    } catch (error) {
+      unread.set(node.id, { id: node.id, url: node.target.node, reason: reasonOf(error) });
+      if (!partial) break;
     }
   }
+  const lacks = [...found.lacks, ...unread.values()];
+  let doubt = unread.size > 0 ? 'a node stopped answering' : found.doubt;
+  if (doubt === null && (await hasChanged(found))) doubt = 'the members changed meanwhile';
+  if (doubt !== null && !partial) throw incomplete(doubt, lacks);
+  if (ends.size === 0) throw new CommandError('unreachable', lacks.map(describe).join('\n'), true);
+  const { copies, acks } = cluster;
+  const sent = [...ends.values()].flatMap((end) => (end?.revocations ? [end.revocations] : []));
+  const end = {
+    lacks,
+    isWhole: doubt === null,
+    options: [...ends.values()].map((end) => end?.options[0] ?? { copies, ...(acks !== undefined && { acks }) }),
+    revocations: sent.length === 0 ? null : joinRevocations(sent),
+  };
+  await write(endMarkOf(end));
+  return end;
+}
+
+async function copyNode(node: ReachedNode, write: Write, converter: Format1Converter): Promise<EndMark | null> {
+  const backup = new NodeBackup(node.target);
   try {
-    await pipeline(Readable.from(parts()), to, { end });
-  } catch (error) {
-    if (error instanceof NewerFormatError) throw error;
-    // only errors of the file have a `syscall`: `fetch` hides those of connections in `cause`
-    if (error instanceof CommandError || (error as { syscall?: string }).syscall !== undefined) throw error;
-    throw new CommandError(
-      'unreachable',
-      `a node stopped answering during the backup: ${(error as Error).message}`,
-      true,
-    );
+    const source = await backup.open();
+    if (source?.id !== node.source?.id) throw new CommandError('unreachable', 'another node answers at its address');
+    return await backup.copy(write, converter);
+  } finally {
+    backup.close();
   }
-  return bytes;
+}
+
+/** The file is replaced only by a backup that is finished and on the disk. */
+async function intoFile(name: string, fill: (write: Write) => Promise<EndMark>): Promise<EndMark> {
+  if (existsSync(name) && !statSync(name).isFile())
+    throw new UsageError(`${name} is not a regular file; use - to write to standard output`);
+  const file = existsSync(name) ? realpathSync(name) : name;
+  // backups that overlap must not write to the same file
+  const unfinished = `${file}.${randomBytes(4).toString('hex')}.unfinished`;
+  const undo = (): void => rmSync(unfinished, { force: true });
+  const handle = await open(unfinished, 'wx', 0o600);
+  return undoOnFailure(undo, async () => {
+    const end = await fill((bytes) => handle.writeFile(bytes))
+      .then((end) => handle.sync().then(() => end))
+      .finally(() => handle.close());
+    await rename(unfinished, file);
+    // Windows cannot sync a directory
+    if (process.platform !== 'win32') await syncToDisk(dirname(file));
+    return end;
+  });
+}
+
+async function intoStdout(fill: (write: Write) => Promise<EndMark>): Promise<EndMark> {
+  if (!fstatSync(STDOUT).isFile())
+    return fill(
+      (bytes) => new Promise((ok, fail) => process.stdout.write(bytes, (error) => (error ? fail(error) : ok()))),
+    );
+  // `process.stdout` does not notice when a full disk takes only a part of a write
+  const end = await fill(async (bytes) => writeFileSync(STDOUT, bytes));
+  fsyncSync(STDOUT);
+  return end;
 }

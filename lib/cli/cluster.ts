@@ -3,12 +3,14 @@
  * `--max` their number follows the load.
  */
 import { DEFAULTS } from '../config/options.js';
+import { resolveOptions } from '../config/resolve.js';
 import { secretsIn } from '../config/values.js';
 import { CommandError, EXIT, UsageError } from './failure.js';
 import { onHangup } from './hangup.js';
 import { colour, formatTable, note, printJson, printLine } from './output.js';
 import { describeExit, killAll, type NodeProcess, nodeCommand, startNodeProcess } from './processes.js';
 import { type ScaledNodes, Scaler } from './scaler.js';
+import { addOneCommand } from './start-command.js';
 import { nodeColour } from './status.js';
 
 type ClusterOptions = Readonly<Record<string, string | number | true>>;
@@ -36,7 +38,7 @@ export async function runCluster(count: number | undefined, options: ClusterOpti
     throw error;
   }
   onHangup(() => killAll(nodes.processes, 'SIGHUP'));
-  if (!json && !shutdown.hasBegun) printWelcome(nodes.processes, limits);
+  if (!json && !shutdown.hasBegun) await printWelcome(nodes.processes, options, limits);
   if (limits !== null && !shutdown.hasBegun) await followLoad(nodes, limits, shutdown, json);
   const exits = await Promise.all(nodes.processes.map((node) => node.exited));
   if (shutdown.hasBegun || exits.every((exit) => exit === EXIT.done)) return;
@@ -115,11 +117,8 @@ class LocalNodes implements ScaledNodes {
     const firstPort = Number(port);
     const label = `node ${number + 1}`;
     const seeds = this.serving().flatMap((url) => ['--seed', url]);
-    const shared = OPTIONS_FOR_NODES.flatMap((name) => {
-      const value = this.#options[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())];
-      return value === undefined ? [] : [`--${name}`, String(value)];
-    });
-    const own = ['--port', String(firstPort === 0 ? 0 : firstPort + number), '--preset', 'local'];
+    const shared = [...flagsForNodes(this.#options)].flatMap(([name, value]) => [`--${name}`, value]);
+    const own = ['--port', String(firstPort === 0 ? 0 : firstPort + number)];
     const node = await startNodeProcess(nodeCommand([...own, ...seeds, ...shared]), {
       onEvent: (event) => {
         if (json) printJson({ ...event, node: number + 1 });
@@ -135,7 +134,20 @@ class LocalNodes implements ScaledNodes {
   }
 }
 
-function printWelcome(nodes: readonly NodeProcess[], limits: Limits | null): void {
+function flagsForNodes(options: ClusterOptions): Map<string, string> {
+  const given = OPTIONS_FOR_NODES.flatMap((name): [string, string][] => {
+    const value = options[name.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())];
+    return value === undefined ? [] : [[name, String(value)]];
+  });
+  return new Map([['preset', 'local'], ...given]);
+}
+
+async function printWelcome(
+  nodes: readonly NodeProcess[],
+  options: ClusterOptions,
+  limits: Limits | null,
+): Promise<void> {
+  const ofNodes = await resolveOptions({ flags: flagsForNodes(options), environment: process.env });
   const rows = nodes.map((node, i) => [
     colour(nodeColour(i), node.id),
     node.url,
@@ -144,7 +156,7 @@ function printWelcome(nodes: readonly NodeProcess[], limits: Limits | null): voi
   ]);
   for (const line of formatTable(['node', 'url', 'console', '>pid'], rows)) printLine(line);
   printLine();
-  if (limits === null) printLine(`Add one      halod start --port 0 --seed ${new URL(nodes[0]!.url).host}`);
+  if (limits === null) printLine(`Add one      ${addOneCommand(ofNodes.options, nodes[0]!.url)}`);
   else printLine(`Scales       with the load, from ${limits.min} to ${limits.max} nodes`);
   printLine(`Look at it   halod status --node ${nodes[0]!.url}`);
   printLine(`Kill one     kill -9 ${nodes.at(-1)!.pid}`);

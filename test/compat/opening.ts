@@ -5,7 +5,9 @@ import { basename, join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { decodeSavedMembership } from '../../lib/core/membership/memory.js';
 import type { Node } from '../../lib/node/node.js';
+import { hasEndMark } from '../../lib/node/store/backup-file.js';
 import { journalFilesIn } from '../../lib/node/store/directory.js';
+import { readHeader } from '../../lib/node/store/records.js';
 import { run } from '../cli/running.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { until } from '../node/running.js';
@@ -69,6 +71,7 @@ async function assertRestores(t: ExecutionContext, stored: Unpacked, backup: str
   const node = await openStored(t, stored, { data });
   t.is(node.restored!.damaged, 0);
   await assertHolds(t, node, stored.sets[set]!);
+  if (hasEndMark(readHeader(backup)!)) assertRevoked(t, node, stored.sets[set]!);
   await node.close();
 }
 

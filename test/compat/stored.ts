@@ -150,7 +150,8 @@ async function waitingIn(node: { readonly url: string }, group: string): Promise
 export function assertRevoked(t: ExecutionContext, { core }: Node, { revoked }: StoredSet): void {
   if (revoked === undefined) return;
   const inForce = core.revocations.all.map(({ kind, subject, channel }) => ({ kind, subject, channel }));
-  t.deepEqual(new Set<object>(inForce), new Set(revoked));
+  const byKind = (a: { kind: string }, b: { kind: string }): number => a.kind.localeCompare(b.kind);
+  t.deepEqual(inForce.sort(byKind), revoked.toSorted(byKind));
 }
 
 /** A checksum for each file of a directory, by name. */

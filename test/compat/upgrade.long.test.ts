@@ -9,13 +9,14 @@ import type { TortureTestbed } from '../../bench/torture/harness/testbed.js';
 import { mixedPublishers, mixedReaders, rooms } from '../../bench/torture/users.js';
 import * as currentLibrary from '../../lib/client/index.js';
 import { VERSION } from '../../lib/node/version.js';
-import { call, post } from '../node/running.js';
+import { run } from '../cli/running.js';
+import { call, post, startNode } from '../node/running.js';
 import { openTestbed, PATIENCE_MS } from '../process/started.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { Boards } from './boards.js';
 import { testWithHistory } from './history.js';
 import { buildRelease, LAST_RELEASE } from './releases.js';
-import { readChannel } from './stored.js';
+import { emptyFolder, readChannel } from './stored.js';
 
 type Library = typeof currentLibrary;
 
@@ -91,13 +92,35 @@ async function useChannel(t: ExecutionContext, { live }: TortureCluster, librari
   await Promise.all(watchers.map(({ client }) => client.close()));
 }
 
-async function assertEnded(t: ExecutionContext, { live }: TortureCluster, channels: readonly string[]): Promise<void> {
+async function assertEnded(
+  t: ExecutionContext,
+  live: readonly { url: string }[],
+  channels: readonly string[],
+): Promise<void> {
   for (const channel of channels) {
     for (const node of live) {
       t.deepEqual(await idsIn(node, channel), ['kept-0', 'kept-1', 'kept-2', 'last'], channel);
       t.like(await post(node, '/v1/publish', { channel, data: 0 }), { body: { error: { code: 'ended' } } });
     }
   }
+}
+
+/** The last node is still of the old release. */
+async function assertBackupIsWhole(
+  t: ExecutionContext,
+  { live }: TortureCluster,
+  ended: readonly string[],
+): Promise<void> {
+  const folder = await emptyFolder(t);
+  const [file, data] = [join(folder, 'backup'), join(folder, 'data')];
+  const old = live.find(({ name }) => name === NAMES.at(-1))!;
+  t.like(await post(old, '/v1/revoke', { user: 'mallory' }), { status: 200 });
+  t.like(await run(['backup', file, '--node', old.url]), { code: 0, stderr: '' });
+  t.like(await run(['restore', file, '--data', data]), { code: 0 });
+  const restored = await startNode(t, { data });
+  await assertEnded(t, [restored], ended);
+  t.like(restored.core.revocations.all, [{ subject: 'mallory' }]);
+  await restored.close({ drain: false });
 }
 
 /** On the same port, because readers without the library know only the first addresses. */
@@ -169,7 +192,8 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
     const channels = await Promise.all(cluster.live.map((owner) => channelOwnedBy(owner, `step${step}`)));
     await Promise.all([untilAcked(testbed), ...channels.map((channel) => useChannel(t, cluster, libraries, channel))]);
     ended.push(...channels);
-    await assertEnded(t, cluster, ended);
+    await assertEnded(t, cluster.live, ended);
+    if (step === 0) await assertBackupIsWhole(t, cluster, ended);
     await untilAll(staying, 'those who stay are present', ({ present }) => present === staying.length);
     for (const node of cluster.live) await assertNoAlarm(t, node);
     t.log(`step ${step}: ${[...versions.values()].join(', ')}`);
@@ -186,6 +210,6 @@ testWithHistory(`nothing is lost, repeated or out of order in a rolling upgrade 
   await Promise.all(NAMES.map((name) => restart(cluster, name)));
   await cluster.untilAgreed(PATIENCE_MS);
   t.deepEqual(await readRooms(), before);
-  await assertEnded(t, cluster, ended);
+  await assertEnded(t, cluster.live, ended);
   await boards.assertKept(cluster.urls);
 });

@@ -1,10 +1,21 @@
 /** Stores all revocations in the directory of `--data`, so that they survive a restart of the whole cluster. */
 import { join } from 'node:path';
 import { OptionError } from '../../config/options.js';
+import { LIMITS } from '../../wire/limits.js';
 import { decodeRevocations, encodeRevocations, type Revocation } from '../../wire/revocations.js';
 import { readTextIfThere, syncToDisk, writeAtomically } from '../store/directory.js';
 
 const FILE_NAME = 'revocations.json';
+
+/**
+ * The newest revocation of each thing, and if there are too many, those that expire last. Unlike a node, it removes none that
+ * have expired, because the clock of the machine that makes or restores a backup may be wrong.
+ */
+export function joinRevocations(lists: readonly (readonly Revocation[])[]): Revocation[] {
+  const oldestFirst = lists.flat().sort((a, b) => a.version - b.version || a.before - b.before || a.until - b.until);
+  const newest = new Map(oldestFirst.map((item) => [`${item.kind}\n${item.subject}\n${item.channel}`, item]));
+  return [...newest.values()].sort((a, b) => b.expiresAt - a.expiresAt).slice(0, LIMITS.revocationsMax);
+}
 
 export class RevocationFile {
   readonly #directory: string;

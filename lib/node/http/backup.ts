@@ -1,15 +1,25 @@
-/** `GET /v1/backup`: all history that the node holds, in the format of the files of `--data`. */
+/** `GET /v1/backup`: all history and revocations that the node holds, as a file for `halod restore`. */
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
+import { storageOptionsOf } from '../../config/storage-options.js';
 import { COPY_STEP_COST } from '../../core/channel/slot-copy.js';
+import { isLive } from '../../core/membership/types.js';
+import type { Core } from '../../core/node.js';
 import type { NodeContext } from '../node-context.js';
 import { nextSlice } from '../scheduler.js';
-import { headerOf } from '../store/header.js';
+import { endMarkOf, type LackingNode, sourceHeaderOf } from '../store/backup-file.js';
 import { frameOf } from '../store/records.js';
 
-export async function sendBackup(response: ServerResponse, { core, options }: NodeContext): Promise<void> {
+/** Nodes that fail within this time of each other may have left the cluster no time to copy what they had. */
+const FAILED_TOGETHER_MS = 60_000;
+
+export async function sendBackup(response: ServerResponse, context: NodeContext): Promise<void> {
+  const { core, options } = context;
+  const { id } = core.channels.copies.self;
+  const lost = lostNodes(core, options.copies);
+  const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost };
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' });
-  response.write(frameOf(headerOf(options)));
+  response.write(frameOf(sourceHeaderOf(options, source)));
   const closed = once(response, 'close');
   for (const record of core.channels.backup()) {
     if (!response.write(frameOf(record))) await Promise.race([once(response, 'drain'), closed]);
@@ -17,5 +27,28 @@ export async function sendBackup(response: ServerResponse, { core, options }: No
     await nextSlice(core.slices, COPY_STEP_COST);
     if (response.destroyed) return;
   }
-  response.end();
+  const others = core.membership.members().filter((member) => member.id !== id && member.state !== 'left');
+  const lacks = [...others.map(({ id, record }) => ({ id, url: record.url, reason: 'was not asked' })), ...lost];
+  const stated = { options: [storageOptionsOf(options)], revocations: core.revocations.all };
+  response.end(frameOf(endMarkOf({ lacks, isWhole: lacks.length === 0, ...stated })));
+}
+
+function isHandingOver({ channels: { store, copies } }: Core): boolean {
+  for (const slot of store.slots) {
+    if (slot.logs.length === 0 || copies.table?.holdersOf(slot.number).includes(copies.self.id)) continue;
+    if (!copies.hasHandedOver(slot)) return true;
+  }
+  return false;
+}
+
+/** A node whose address belongs to another one by now does not count, because it will not return. */
+export function lostNodes({ membership }: Pick<Core, 'membership'>, copies: number): LackingNode[] {
+  const taken = new Set(membership.members().flatMap((member) => (isLive(member) ? [member.record.url] : [])));
+  const failed = [...membership.forgotten()].filter(({ record }) => record.state !== 'left' && !taken.has(record.url));
+  const together = failed.flatMap(({ forgottenAt }, i) => {
+    const group = failed.slice(i, i + copies);
+    return group.length === copies && group.at(-1)!.forgottenAt - forgottenAt < FAILED_TOGETHER_MS ? group : [];
+  });
+  const reason = 'failed together with all other holders of some channels, and is no longer a member';
+  return [...new Set(together)].map(({ record: { id, url } }) => ({ id, url, reason }));
 }

@@ -49,22 +49,22 @@ export function readHeader(path: string): Header | null {
   }
 }
 
-/** Passes on a backup that arrives in pieces, with what `replace` returns in place of its header. */
-export async function* replaceHeader(
-  pieces: AsyncIterable<Uint8Array>,
-  replace: (header: Uint8Array) => Uint8Array,
-): AsyncGenerator<Uint8Array> {
-  let start = Buffer.alloc(0);
-  let isPastHeader = false;
+/** The records of a file that arrives in pieces, its header too. @throws Error if it is damaged, or ends within a record */
+export async function* recordsIn(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, undefined> {
+  let rest = Buffer.alloc(0);
   for await (const piece of pieces) {
-    if (isPastHeader) yield piece;
-    else {
-      start = Buffer.concat([start, piece]);
-      const end = start.length < PREFIX_BYTES ? Number.POSITIVE_INFINITY : PREFIX_BYTES + start.readUInt32LE(0);
-      isPastHeader = start.length >= end;
-      if (isPastHeader) yield Buffer.concat([replace(start.subarray(PREFIX_BYTES, end)), start.subarray(end)]);
+    rest = Buffer.concat([rest, piece]);
+    while (rest.length >= PREFIX_BYTES) {
+      if (crc32(rest.subarray(0, 4)) !== rest.readUInt32LE(4)) throw new Error('a checksum is wrong');
+      const end = PREFIX_BYTES + rest.readUInt32LE(0);
+      if (rest.length < end) break;
+      const payload = rest.subarray(PREFIX_BYTES, end);
+      if (crc32(payload) !== rest.readUInt32LE(8)) throw new Error('a checksum is wrong');
+      rest = rest.subarray(end);
+      yield payload;
     }
   }
+  if (rest.length > 0) throw new Error('it ends within a record');
 }
 
 /**

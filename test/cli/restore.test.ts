@@ -1,0 +1,145 @@
+/** What `halod restore` refuses, and the options that it chooses. backup.long.test.ts runs the commands on clusters. */
+import { existsSync } from 'node:fs';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { BackupContent } from '../../lib/cli/backup-content.js';
+import { runRestore } from '../../lib/cli/restore.js';
+import { optionsToKeep } from '../../lib/cli/restore-options.js';
+import { addOneCommand } from '../../lib/cli/start-command.js';
+import { completeOptions } from '../../lib/config/complete.js';
+import { DAY, MiB } from '../../lib/config/kinds.js';
+import { DEFAULTS, type GivenOptions } from '../../lib/config/options.js';
+import { storageOptionsOf } from '../../lib/config/storage-options.js';
+import { lostNodes } from '../../lib/node/http/backup.js';
+import type { Node } from '../../lib/node/node.js';
+import { frameOf } from '../../lib/node/store/records.js';
+import { post, startNode } from '../node/running.js';
+import { makeDirectory, recordsAt } from './backups.js';
+import { run } from './running.js';
+
+const HOUR = 3_600_000;
+const times = (count: number, make: (i: number) => object): object[] =>
+  Array.from({ length: count }, (_, i) => ({ channel: 'room', data: i, ...make(i) }));
+
+async function filledNode(t: ExecutionContext, messages: object[], options: GivenOptions = {}): Promise<Node> {
+  const node = await startNode(t, { slots: 16, history: 5_000, ...options });
+  for (let i = 0; i < messages.length; i += 500)
+    t.is((await post(node, '/v1/publish', { messages: messages.slice(i, i + 500) })).status, 200);
+  return node;
+}
+
+/** Adds the history twice, as two nodes would send it. */
+async function contentOf(node: Node): Promise<BackupContent> {
+  const content = new BackupContent();
+  const history = (await recordsAt(node)).slice(1, -1);
+  for (const record of [...history, ...history]) content.add(record);
+  return content;
+}
+
+const statedBy = (options: GivenOptions) => storageOptionsOf(completeOptions(options));
+
+test('a backup that is cut short at any byte, or goes on after its end, is refused and leaves nothing', async (t) => {
+  const node = await filledNode(t, [{ channel: 'room', data: 1 }]);
+  const whole = Buffer.concat((await recordsAt(node)).map(frameOf));
+  const folder = await makeDirectory(t);
+  const [file, data] = [join(folder, 'backup'), join(folder, 'data')];
+  for (const bytes of [...Array.from(whole, (_, i) => whole.subarray(0, i)), Buffer.concat([whole, whole])]) {
+    await writeFile(file, bytes);
+    await t.throwsAsync(runRestore(file, { data }), { message: /cut short|after its end mark/ }, `${bytes.length}`);
+  }
+  t.false(existsSync(data));
+});
+
+test('the backup of one node adds its revocations to those of the directory, and the newer of two wins', async (t) => {
+  const folder = await makeDirectory(t);
+  const [file, data] = [join(folder, 'backup'), join(folder, 'data')];
+  const saved = await startNode(t);
+  await saved.revoke({ id: 'stolen' });
+  await saved.kick('ann', 'room', { for: '1h' });
+  await writeFile(file, (await recordsAt(saved)).map(frameOf));
+  const later = await startNode(t, { data });
+  await later.revoke({ user: 'mallory' });
+  await later.kick('ann', 'room', { for: '2h' });
+  const wanted = [saved.core.revocations.all[0], ...later.core.revocations.all];
+  await later.close();
+  t.like(await run(['restore', file, '--data', data]), { code: 0, stderr: '' });
+  const restored = await startNode(t, { data });
+  t.deepEqual(
+    restored.core.revocations.all.sort((a, b) => b.subject.localeCompare(a.subject)),
+    wanted,
+  );
+  t.is(restored.restored?.damaged, 0);
+});
+
+test('a restore that fails halfway leaves the directory as it was', async (t) => {
+  const node = await filledNode(t, [{ channel: 'room', data: 1 }]);
+  await node.revoke({ user: 'mallory' });
+  const folder = await makeDirectory(t);
+  const [file, data] = [join(folder, 'backup'), join(folder, 'data')];
+  await writeFile(file, (await recordsAt(node)).map(frameOf));
+  await mkdir(data);
+  await writeFile(join(data, 'revocations.json'), 'damaged');
+  await t.throwsAsync(runRestore(file, { data }), { message: /revocations.json is damaged/ });
+  t.deepEqual(await readdir(data), ['revocations.json']);
+});
+
+const SHAPES: Record<string, (i: number) => object> = {
+  'short messages': () => ({}),
+  'long messages': () => ({ data: 'x'.repeat(400) }),
+  'messages with ids': (i) => ({ id: `id-${i}`, as: `user-${i}` }),
+  channels: (i) => ({ channel: `room:${i}` }),
+  keys: (i) => ({ key: `key-${i}` }),
+  'channels with keys': (i) => ({ channel: `room:${i}`, key: 'a' }),
+  'keys beyond the history': (i) => ({ channel: 'short', key: `key-${i}` }),
+};
+for (const [what, make] of Object.entries(SHAPES)) {
+  test(`the memory for ${what} is not underestimated, and copies count once`, async (t) => {
+    const node = await filledNode(t, times(1_500, make), { channels: { short: { history: 1 } } });
+    const ratio = (await contentOf(node)).memoryBytes / node.core.channels.store.bytes;
+    t.true(ratio >= 1 && ratio < 2, `${ratio}`);
+  });
+}
+
+test('the options of a backup are kept, and only raised for what they would drop', async (t) => {
+  const node = await filledNode(t, [...times(1_200, () => ({})), { channel: 'log:1', data: 1 }]);
+  const content = await contentOf(node);
+  const choose = (stated: object[], afterMs = 0, hasOtherHistory = false) =>
+    optionsToKeep(content, { stated, hasOtherHistory }, Date.now() + afterMs);
+  const ample = statedBy({ history: 5_000, copies: 1, channels: { 'log:*': { historyAge: '2d', keyAge: 90 } } });
+  t.deepEqual(choose([ample, ample]), { options: ample, reasons: [] });
+  t.like(choose([ample], 3 * DAY), {
+    options: { historyAgeMs: 3 * DAY + 2 * HOUR, channels: { 'log:*': { historyAge: '74h', keyAge: '90s' } } },
+  });
+  t.like(choose([]).options, { history: 2_000, historyAgeMs: 2 * DAY }, 'a backup of an earlier release');
+  t.like(choose([statedBy({}), ample]).options, { history: 5_000, channels: ample.channels }, 'nodes that disagree');
+  t.is(choose([statedBy({})], 0, true).options.history, 2_000, 'a directory with more');
+  t.regex(choose([ample], 400 * DAY).reasons.join(), /will be dropped/);
+  const { options, reasons } = choose([{ ...ample, historyMemory: 1_000 }]);
+  t.is(options.historyMemory, 16 * MiB);
+  t.regex(reasons.join(), /--history-memory/);
+});
+
+test('the command to add a node repeats all that decides what is kept, and no secret', (t) => {
+  const channels = { "it's:*": { history: 7, schema: { '~standard': { validate: () => ({}) } } } };
+  const given = { history: 5_000, historyAge: '7d', channels, apiKey: 'k'.repeat(32), data: '/no/such folder/' };
+  t.is(
+    addOneCommand(completeOptions({ ...given, historyMemory: 2 * DEFAULTS.historyMemory }), 'http://[::1]:7400'),
+    `halod start --port 0 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
+      "--history-memory 512MiB --data '/no/such folder-2'",
+  );
+});
+
+test('forgotten members count as lost if as many as the copies failed together, and were not replaced', (t) => {
+  const lostOf = (minutes: number[], { state = 'alive', replaced = '' } = {}): string[] => {
+    const membership = {
+      members: () => [{ state: 'alive', record: { url: replaced } }],
+      forgotten: () => minutes.map((m, i) => ({ forgottenAt: m * 60_000, record: { id: `${i}`, url: `${i}`, state } })),
+    };
+    return lostNodes({ membership } as never, 3).map(({ id }) => id);
+  };
+  t.deepEqual(lostOf([0, 10, 10, 10.2, 10.5]), ['1', '2', '3', '4']);
+  t.deepEqual(lostOf([0, 0, 10, 10]), []);
+  t.deepEqual(lostOf([0, 0, 0], { state: 'left' }), []);
+  t.deepEqual(lostOf([0, 0, 0], { replaced: '1' }), []);
+});
