@@ -1,9 +1,9 @@
 /** Recognises the API keys of a node, and the limited keys that were derived from them. */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
 import { APP_GRANTS } from '../../core/session/grants.js';
 import { remember } from '../../wire/remember.js';
 import { claimOf, rightsOf, signedKey } from './limited-key.js';
-import type { Principal } from './tokens.js';
+import { idOfSecret, type Principal } from './tokens.js';
 
 /** Without the cache, each request with a limited key would compute its signature several times. */
 const CACHE_MAX = 1_000;
@@ -48,11 +48,6 @@ export class ApiKeys {
     remember(this.#limited, bearer, principal, CACHE_MAX);
     return principal;
   }
-}
-
-/** Names a secret in memory, so that the connections that depend on it can be found when it is removed. */
-export function idOfSecret(kind: 'api' | 'token', secret: string): string {
-  return `${kind} ${createHash('sha256').update(secret).digest('base64url')}`;
 }
 
 /** Takes as long whatever the key's content and length are. */

@@ -17,7 +17,7 @@ import type { Stats } from '../stats.js';
 import type { TokenExpiry } from '../transports/token-expiry.js';
 import { ApiKeys } from './api-keys.js';
 import type { AppGate } from './app-gate.js';
-import { type Callers, checkRights, lacksRight } from './callers.js';
+import { type AllowedCallers, checkRights, lacksRight } from './callers.js';
 import { type Principal, type TokenOptions, Tokens } from './tokens.js';
 
 export interface Credentials {
@@ -186,7 +186,7 @@ export class Authenticator {
   }
 
   /** @throws HalodError `forbidden` for a limited key, and `unauthorized` for a client, if it is not one of `callers` */
-  checkCaller(access: Access, callers: Callers): void {
+  checkCaller(access: Access, callers: AllowedCallers): void {
     if (access.grants.isApp) return checkRights(access, callers);
     if (callers.includes('client') || (callers.includes('token') && this.requiresTokens)) return;
     this.#ports.stats.refusedKeys++;

@@ -7,15 +7,15 @@ import type { Principal } from './tokens.js';
  * Who may make a call, besides an app with the API key. `client`: any client that the node admits. `token`: a client, if the node
  * requires tokens. The others: a limited key that has a right of this kind. The handler checks the channel or the group.
  */
-export type Callers = readonly ('client' | 'token' | RightKind)[];
+export type AllowedCallers = readonly ('client' | 'token' | RightKind)[];
 
-export const API_KEY_ONLY: Callers = [];
+export const API_KEY_ONLY: AllowedCallers = [];
 
 /** Who may keep a connection open, at any door. A worker does, because it is a publisher too. */
-export const CONNECTING: Callers = ['client', 'publish', 'read', 'group'];
+export const CONNECTING: AllowedCallers = ['client', 'publish', 'read', 'group'];
 
 /** Does nothing unless the caller has a limited key. @throws HalodError `forbidden` */
-export function checkRights({ rights }: Pick<Principal, 'rights'>, callers: Callers): void {
+export function checkRights({ rights }: Pick<Principal, 'rights'>, callers: AllowedCallers): void {
   if (rights === undefined) return;
   const kinds = callers.filter((kind) => kind !== 'client' && kind !== 'token');
   if (kinds.some((kind) => rights[kind].length > 0)) return;

@@ -3,7 +3,7 @@
  * configured key set. Claims are only read after the signature was checked.
  */
 
-import { subtle } from 'node:crypto';
+import { createHash, subtle } from 'node:crypto';
 import type { JWTPayload } from 'jose';
 import { YEAR } from '../../config/kinds.js';
 import type { NodeOptions } from '../../config/options.js';
@@ -14,7 +14,6 @@ import { meantName } from '../../wire/misspelling.js';
 import { checkUser } from '../../wire/names.js';
 import { encodeJson } from '../../wire/payload.js';
 import { remember } from '../../wire/remember.js';
-import { idOfSecret } from './api-keys.js';
 import { KEY_SET_TIMES, KeySet, type VerificationKey } from './key-set.js';
 import type { Rights } from './limited-key.js';
 
@@ -84,6 +83,11 @@ const PATTERNS_MAX = 256;
 const CACHE_MAX = 10_000;
 /** Different warnings about claims. An issuer may put an id into the name of a claim. */
 const WARNINGS_MAX = 20;
+
+/** Names a secret in memory, so that the connections that depend on it can be found when it is removed. */
+export function idOfSecret(kind: 'api' | 'token', secret: string): string {
+  return `${kind} ${createHash('sha256').update(secret).digest('base64url')}`;
+}
 
 /** Called once for each secret, because importing a key takes as long as checking a signature. */
 async function importSecret(secret: string): Promise<VerificationKey> {

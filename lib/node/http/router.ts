@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { HalodError } from '../../wire/errors.js';
 import { PEER_PATH } from '../../wire/handshake.js';
 import { checkNames } from '../../wire/nearest.js';
-import type { Callers } from '../auth/callers.js';
+import type { AllowedCallers } from '../auth/callers.js';
 import { admitRequest } from '../gate/requests.js';
 import type { NodeContext } from '../node-context.js';
 import type { SocketGateway } from '../sockets/gateway.js';
@@ -17,7 +17,7 @@ import type { Call, OpenCall, PortParts } from './handlers.js';
 import { Metrics } from './metrics.js';
 import { announcedBytes, credentialsFrom, readTarget, type Target } from './request.js';
 import { allowOrigin, connectionLimitError, sendError, sendErrorAndLinger, sendPreflight } from './respond.js';
-import { HELLO_ROUTES, isOpen, ROUTES, type Route } from './routes.js';
+import { HELLO_ROUTES, type HttpRoute, isOpen, ROUTES } from './routes.js';
 import { keepWhileAnswering, type SocketKeeper } from './sockets.js';
 
 /** `public`: all calls except those for operators, which another port serves. */
@@ -147,7 +147,7 @@ export class Router {
   }
 
   /** Identifies the caller, and charges the request to its quotas. @throws HalodError unless it is one of `callers` */
-  async #admit(call: OpenCall, callers: Callers): Promise<Call> {
+  async #admit(call: OpenCall, callers: AllowedCallers): Promise<Call> {
     const { request, response, target, rest, arrivedAt, port } = call;
     const { authenticator } = this.#context;
     const given = credentialsFrom(request, target.query);
@@ -162,7 +162,7 @@ export class Router {
 }
 
 /** @throws HalodError */
-function routeOf(name: CallName, { request, response, target }: OpenCall): Route {
+function routeOf(name: CallName, { request, response, target }: OpenCall): HttpRoute {
   const { path } = CALLS[name];
   // a stream cannot answer a HEAD request
   if (path === CALLS.subscribe.path && request.method === 'HEAD') {

@@ -1,5 +1,5 @@
 /** For each HTTP call of calls.ts: who may make it, and its handler. The router checks the caller before it runs the handler. */
-import { API_KEY_ONLY, type Callers, CONNECTING } from '../auth/callers.js';
+import { type AllowedCallers, API_KEY_ONLY, CONNECTING } from '../auth/callers.js';
 import type { CallName } from './calls.js';
 import * as handlers from './handlers.js';
 import { INSPECTION_CALLS } from './inspection-calls.js';
@@ -11,13 +11,13 @@ interface OpenRoute {
   readonly handle: handlers.Handler<handlers.OpenCall>;
 }
 
-export type Route = OpenRoute | { readonly allow: Callers; readonly handle: handlers.Handler };
+export type HttpRoute = OpenRoute | { readonly allow: AllowedCallers; readonly handle: handlers.Handler };
 
-export function isOpen(route: Route): route is OpenRoute {
+export function isOpen(route: HttpRoute): route is OpenRoute {
   return typeof route.allow === 'string';
 }
 
-const READERS: Callers = ['client', 'read'];
+const READERS: AllowedCallers = ['client', 'read'];
 
 export const ROUTES = {
   publish: { allow: ['client', 'publish'], handle: handlers.publish },
@@ -68,10 +68,10 @@ export const ROUTES = {
   openapi: { allow: 'anyone', handle: handlers.openApi },
   live: { allow: 'anyone', handle: handlers.live },
   ready: { allow: 'anyone', handle: handlers.ready },
-} as const satisfies Record<CallName, Route>;
+} as const satisfies Record<CallName, HttpRoute>;
 
 /** By the value of `?hello=`, which turns a stream or a poll into one of the questions of hello.ts. */
-export const HELLO_ROUTES: ReadonlyMap<string, Route> = new Map<string, Route>([
+export const HELLO_ROUTES: ReadonlyMap<string, HttpRoute> = new Map<string, HttpRoute>([
   ['node', { allow: 'anyone', handle: handlers.helloNode }],
   ['user', { allow: CONNECTING, handle: handlers.helloUser }],
 ]);

@@ -6,7 +6,7 @@ import { LIMITS } from '../../../../wire/limits.js';
 import { checkName } from '../../../../wire/names.js';
 import { deleteMessages } from '../../../app/publish.js';
 import type { Access } from '../../../auth/authenticator.js';
-import { API_KEY_ONLY, type Callers, checkRights, lacksRight } from '../../../auth/callers.js';
+import { type AllowedCallers, API_KEY_ONLY, checkRights, lacksRight } from '../../../auth/callers.js';
 import { readPresence, survey } from '../../../core-queries.js';
 import { toJson } from '../publication.js';
 import { keepsHistory, presenceOf, presenceStatsOf, queryHistory } from '../queries.js';
@@ -16,7 +16,7 @@ import { broadcast, type Caller } from './publishing.js';
 
 interface ApiMethod {
   /** With `publish` or `read`, the right must also cover the channels of the command. */
-  readonly allow: Callers;
+  readonly allow: AllowedCallers;
   /** Absent for `publish`, which command-queue.ts handles. */
   readonly run?: (params: Params, caller: Caller) => Promise<string> | string;
 }
@@ -41,7 +41,7 @@ export const METHODS: ReadonlyMap<string, ApiMethod> = new Map<string, ApiMethod
 ]);
 
 /** Those who may call at least one method. */
-export const API_CALLERS: Callers = [...new Set([...METHODS.values()].flatMap(({ allow }) => allow))];
+export const API_CALLERS: AllowedCallers = [...new Set([...METHODS.values()].flatMap(({ allow }) => allow))];
 
 export function isMethod(name: string): boolean {
   return METHODS.has(name);
