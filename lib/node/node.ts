@@ -274,6 +274,8 @@ export class Node extends AppCalls {
     Object.assign(this.options, { clusterSecret, apiKey, tokenSecret, eventsSecret });
     this.#context.authenticator.replaceSecrets(this.options);
     this.#secrets.splice(0, this.#secrets.length, ...linkSecrets(this.options));
+    // a copy, because the settings recognise an outdated digest by the object from which it was made
+    this.#settings.renew({ ...this.options });
   }
 
   // the core and its ports

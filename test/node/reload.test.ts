@@ -6,6 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
 import test, { type ExecutionContext } from 'ava';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { completeOptions } from '../../lib/config/complete.js';
@@ -82,6 +83,23 @@ test('the node calls the app with the new API key, and signs events with the new
   const { headers, body } = about('/events')!;
   const signed = `${headers['webhook-id']}.${headers['webhook-timestamp']}.${body}`;
   t.is(headers['webhook-signature'], `v1,${createHmac('sha256', NEW).update(signed).digest('base64')}`);
+});
+
+test('other nodes learn of a reload, and see when the secrets agree again', async (t) => {
+  const first = await startReloadable(t, { apiKey: OLD, tokenSecret: OLD });
+  const second = await startReloadable(t, { apiKey: OLD, tokenSecret: OLD, seeds: [first.node.url] });
+  const untilDiffering = async (count: number): Promise<boolean> => {
+    for (let i = 0; i < 200; i++) {
+      const { body } = await call(second.node, '/metrics', { headers: bearer(OLD) });
+      if (body.includes(`halod_settings_differ{setting="token-secret"} ${count}`)) return true;
+      await setTimeout(100);
+    }
+    return false;
+  };
+  first.replace({ tokenSecret: NEW });
+  t.true(await untilDiffering(1));
+  second.replace({ tokenSecret: NEW });
+  t.true(await untilDiffering(0));
 });
 
 test('a reload reads the file of the key set at once, and keeps the keys if it is broken', async (t) => {
