@@ -25,6 +25,7 @@ spec:
   template:
     metadata:
       labels: {{- include "halod.labels" . | nindent 8 }}
+      annotations: {kubectl.kubernetes.io/default-container: halod}
     spec:
       enableServiceLinks: false
       {{- if $prepares }}
