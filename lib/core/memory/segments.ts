@@ -16,6 +16,7 @@ import {
 } from '../../wire/entry-head.js';
 import { EntryReader } from '../../wire/entry-reader.js';
 import type { LogId } from '../../wire/ids.js';
+import { firstIndex } from './sorted-list.js';
 
 /** An address is the segment's number times this, plus the offset. So this is also the maximum length of a segment. */
 const ADDRESSES_PER_SEGMENT = 2 ** 20;
@@ -38,6 +39,18 @@ export interface Segment {
   end: number;
   /** Bytes of entries that were not removed. */
   heldBytes: number;
+  /** No held entry has a lower stamp. */
+  oldestStamp: number;
+  /** The result of `orderOf`, while no entry has been added since. */
+  order: Uint32Array | null;
+}
+
+/** A place in the `order` of a segment, and the stamp there. */
+interface Cursor {
+  readonly number: number;
+  stamp: number;
+  order: Uint32Array | null;
+  index: number;
 }
 
 export class Segments {
@@ -94,6 +107,8 @@ export class Segments {
   addWritten(segment: Segment, end: number): number {
     const start = segment.end;
     segment.end = end;
+    segment.oldestStamp = Math.min(segment.oldestStamp, stampAt(segment.buffer, start));
+    segment.order = null;
     segment.heldBytes += end - start;
     this.#heldBytes += end - start;
     this.#writtenBytes += end - start;
@@ -159,22 +174,54 @@ export class Segments {
     if (segment.heldBytes === 0 && segment !== this.#open && segment !== this.#openForMoved) this.#free(segment);
   }
 
-  /** Addresses of held entries, roughly in the order in which they came. Entries may be added and removed meanwhile. */
+  /**
+   * Addresses of held entries by rising stamp. Entries may be added and removed meanwhile. The order in memory would not do,
+   * because a start or a join stores one slot after the other.
+   */
   *oldestFirst(): Generator<number> {
-    for (let next = this.#nextOldest(0, -1); next !== null; next = this.#nextOldest(next.stamp, next.number))
-      yield* this.#addressesIn(next.number);
+    for (let from = 0, open = -1; open !== this.#open.number; from = open) {
+      open = this.#open.number;
+      yield* this.#merged(from);
+    }
   }
 
-  /** The next segment after the given one, in the order of their first entries' stamps, and then of their numbers. */
-  #nextOldest(afterStamp: number, afterNumber: number): { readonly stamp: number; readonly number: number } | null {
-    let oldest: { stamp: number; number: number } | null = null;
-    for (const segment of this.#segments) {
-      if (segment === null || segment.heldBytes === 0) continue;
-      const stamp = stampAt(segment.buffer, 0);
-      const follows = stamp > afterStamp || (stamp === afterStamp && segment.number > afterNumber);
-      if (follows && (oldest === null || stamp < oldest.stamp)) oldest = { stamp, number: segment.number };
+  /** The entries of the present segments, from the one with this number on. */
+  *#merged(from: number): Generator<number> {
+    // the segments' cursors, the oldest last; a segment is sorted only once the stamp of its oldest entry is reached
+    const cursors: Cursor[] = [];
+    for (const segment of this.#segments)
+      if (segment !== null && segment.number >= from && segment.heldBytes > 0)
+        cursors.push({ number: segment.number, stamp: segment.oldestStamp, order: null, index: 0 });
+    cursors.sort((a, b) => b.stamp - a.stamp || b.number - a.number);
+    for (let cursor = cursors.pop(); cursor !== undefined; cursor = cursors.pop()) {
+      const upTo = cursors.at(-1)?.stamp ?? Number.POSITIVE_INFINITY;
+      let address = this.#seek(cursor);
+      for (; address >= 0 && cursor.stamp <= upTo; address = this.#seek(cursor)) {
+        cursor.index++;
+        yield address;
+      }
+      const { stamp } = cursor;
+      if (address >= 0)
+        cursors.splice(
+          firstIndex(cursors, (other) => other.stamp <= stamp),
+          0,
+          cursor,
+        );
     }
-    return oldest;
+  }
+
+  /** Moves the cursor to the next held entry of its segment, and returns that address; −1 if there is none. */
+  #seek(cursor: Cursor): number {
+    const start = cursor.number * ADDRESSES_PER_SEGMENT;
+    const segment = this.segmentOf(start);
+    if (segment === null) return -1;
+    cursor.order ??= orderOf(segment);
+    for (const { order } = cursor; cursor.index < order.length; cursor.index++) {
+      if (isRemovedAt(segment.buffer, order[cursor.index]!)) continue;
+      cursor.stamp = stampAt(segment.buffer, order[cursor.index]!);
+      return start + order[cursor.index]!;
+    }
+    return -1;
   }
 
   /** Holds no reference to the segment between two entries, so that its memory can be freed. */
@@ -231,7 +278,7 @@ export class Segments {
       number % SEGMENTS_PER_ORDINARY_BUFFER === 0
         ? Buffer.allocUnsafeSlow(size)
         : Buffer.from(new SharedArrayBuffer(size));
-    const segment = { buffer, number, end: 0, heldBytes: 0 };
+    const segment = { buffer, number, end: 0, heldBytes: 0, oldestStamp: Number.POSITIVE_INFINITY, order: null };
     this.#segments.push(segment);
     this.#bytes += segment.buffer.length;
     return segment;
@@ -246,6 +293,20 @@ export class Segments {
       this.#firstNumber++;
     }
   }
+}
+
+/** The offsets of the segment's entries by rising stamp, from the first that is held. */
+function orderOf(segment: Segment): Uint32Array {
+  const { buffer, end } = segment;
+  if (segment.order === null) {
+    const held: { readonly at: number; readonly stamp: number }[] = [];
+    for (let at = 0; at < end; at += lengthAt(buffer, at))
+      if (!isRemovedAt(buffer, at)) held.push({ at, stamp: stampAt(buffer, at) });
+    segment.order = new Uint32Array(held.sort((a, b) => a.stamp - b.stamp).map(({ at }) => at));
+  }
+  const first = segment.order.findIndex((at) => !isRemovedAt(buffer, at));
+  segment.order = segment.order.subarray(first < 0 ? segment.order.length : first);
+  return segment.order;
 }
 
 /** The start of an entry in its segment's buffer. */

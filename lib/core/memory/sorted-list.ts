@@ -56,7 +56,8 @@ export class SortedList<T> {
   }
 }
 
-function firstIndex<T>(items: readonly T[], isReached: (item: T) => boolean): number {
+/** `isReached` must hold for all items after the first for which it does. */
+export function firstIndex<T>(items: readonly T[], isReached: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
