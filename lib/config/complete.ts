@@ -97,6 +97,8 @@ function checkCombinations(options: NodeOptions, appIdentifiesClients: boolean):
   }
   if (options.cluster === '') throw new OptionError('cluster', 'cluster: the name must not be empty');
   if (options.host === '') throw new OptionError('host', 'host: the address must not be empty');
+  if (options.fsync === 'always' && options.data === '')
+    throw new OptionError('fsync', 'fsync: always needs --data, because without it nothing is written to disk');
   for (const seed of options.seeds) checkSeed(seed);
   for (const origin of options.origins) checkOrigin(origin);
   checkNetworks(options.trustProxy);

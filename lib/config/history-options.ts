@@ -45,4 +45,10 @@ export const HISTORY_OPTIONS = [
     default: '',
     help: 'keep history and the identity of the node in this directory; without it history is in memory only',
   }),
+  option('fsync', {
+    placeholder: 'WHEN',
+    kind: { type: 'choice', choices: ['second', 'always'] },
+    default: 'second',
+    help: 'with always, a message is acknowledged only once it is on the disks of --acks nodes; set it on all nodes',
+  }),
 ];

@@ -111,6 +111,8 @@ export interface NodeOptions {
   readonly tokenRequireChannels: boolean;
   /** Directory for history and the node's identity; '' keeps history in memory only. */
   readonly data: string;
+  /** `always`: a message is acknowledged only once it is on the disks of `acks` nodes. */
+  readonly fsync: 'second' | 'always';
   /** File of the private key that identifies the node; '' means a file in `data`, or without `data` a new key at each start. */
   readonly keyFile: string;
   /** Serve clients whose home is another node, instead of redirecting them. */
@@ -171,7 +173,8 @@ export interface NodeOptions {
 export type SecretOption = 'clusterSecret' | 'apiKey' | 'tokenSecret' | 'eventsSecret';
 
 /** All options as apps may write them: a single secret need not be in a list. The package exports it as `NodeOptions`. */
-export type AllOptions = Omit<NodeOptions, SecretOption> & { readonly [K in SecretOption]: string | readonly string[] };
+export type AllOptions = Omit<NodeOptions, SecretOption | 'fsync'> &
+  Partial<Pick<NodeOptions, 'fsync'>> & { readonly [K in SecretOption]: string | readonly string[] };
 
 /** The options that `createNode` takes. */
 export type GivenOptions = Partial<AllOptions> & {

@@ -17,7 +17,7 @@ import type { RevocationRequest, Revocations } from './access/revocations.js';
 import type { RevocationResult } from './access/spread.js';
 import type { ChannelLocation, ClusterInfo, NodePorts, NodeState, ResultCallback } from './api.js';
 import type { CoreCallbacks, CoreOptions } from './basics.js';
-import type { Restored } from './channel/ports.js';
+import type { JournalDamage, Restored } from './channel/ports.js';
 import type { Home } from './directory.js';
 import { Contradiction, InvariantBroken, JournalError } from './errors.js';
 import type { HistoryQueries } from './history/history-queries.js';
@@ -131,10 +131,10 @@ export class Core {
   // lifecycle
 
   /** Restores history from the journal of this node's last process. Call it before `start`. */
-  restore(records: Iterable<Uint8Array>, now: number): Restored {
+  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
     this.slices.setTime(now);
     this.#parts.clock.tick(now);
-    const restored = this.channels.restore(records, now);
+    const restored = this.channels.restore(records, now, damage);
     // history from disk shows that the cluster did not begin with this process
     if (this.channels.store.slots.length > 0) this.#parts.clock.lowerBeganAt(0);
     return restored;

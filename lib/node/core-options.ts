@@ -54,6 +54,7 @@ export function coreOptions(options: NodeOptions, identity: Identity, url: strin
       rules: [SOURCE_CHANNELS, ...channelRules(options)],
       keyLimits: [SOURCE_CHANNELS, ...keyLimits(options)],
       historyBytesPerNode: options.historyMemory,
+      fsync: options.fsync,
       fillBytesPerSecond: options.fillRate,
     },
     relay: options.relay,

@@ -5,6 +5,8 @@
  * Signatures come from node:crypto, because the core cannot wait for the promise that the package may return.
  */
 import { createHash, createPrivateKey, createPublicKey, type JsonWebKey, sign, verify } from 'node:crypto';
+import { writeFile } from 'node:fs/promises';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { OptionError } from '../config/options.js';
 import type { Generation, NodeId } from '../wire/ids.js';
@@ -56,7 +58,7 @@ async function loadFrom(files: IdentityFiles): Promise<Identity> {
   const oldFile = generationFile.replace(/generation$/, 'boot');
   const previous = Math.max(await readGeneration(generationFile), await readGeneration(oldFile));
   const generation = Math.max(previous + 1, Date.now());
-  await writeAtomically(generationFile, `${generation}\n`, 0o644);
+  await saveGeneration(generationFile, generation);
   return makeIdentity(key, generation, generationFile);
 }
 
@@ -95,7 +97,7 @@ function makeIdentity(key: KeyPair, generation: Generation, generationFile: stri
     sign: (bytes) => new Uint8Array(sign(null, bytes, privateKey)),
     raiseGeneration: async (reported) => {
       const raised = Math.max(reported + 1, Date.now());
-      if (generationFile !== undefined) await writeAtomically(generationFile, `${raised}\n`, 0o644);
+      if (generationFile !== undefined) await saveGeneration(generationFile, raised);
       return makeIdentity(key, raised, generationFile);
     },
   };
@@ -120,6 +122,18 @@ async function loadKey(file: string): Promise<KeyPair> {
     // reported below
   }
   throw new Error(`${file} does not contain a valid Ed25519 private key; move it away to start as a new node`);
+}
+
+/** A full disk must not prevent a start. The file is then overwritten in place, and if even that fails, the wall clock has to do. */
+async function saveGeneration(file: string, generation: Generation): Promise<void> {
+  try {
+    await writeAtomically(file, `${generation}\n`, 0o644);
+  } catch (error) {
+    const { code, errno } = error as NodeJS.ErrnoException;
+    // older versions of Node have no name for EDQUOT
+    if (code !== 'ENOSPC' && errno !== -constants.errno.EDQUOT) throw error;
+    await writeFile(file, `${generation}\n`, { flag: 'r+' }).catch(() => undefined);
+  }
 }
 
 /** Returns 0 if the file is missing or damaged. A damaged one is set aside, and the wall clock takes its place. */

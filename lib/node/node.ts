@@ -223,6 +223,7 @@ export class Node extends AppCalls {
       this.#disk = await Disk.open(options, this.stats, {
         onWarning: (text, isAlarm) => (isAlarm ? this.#log('alarm', text) : this.#warnings.warn(text)),
         onFailure: (error) => this.#onFailure(error),
+        onSynced: () => this.#scheduler.requestFlush(),
       });
       await this.#accessControl.start();
       for (const text of hiddenRules(options.channels)) this.#warnings.warn(text);

@@ -46,6 +46,7 @@ export class Stats {
   diskBytes = 0;
   diskWritten = 0;
   diskSyncMs = 0;
+  diskFreeBytes = Number.NaN;
 
   get connections(): number {
     return this.webSockets + this.streams + this.polls + this.tunnels;

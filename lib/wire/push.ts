@@ -26,7 +26,8 @@
  * `log 8` is a log's id in eight bytes, `s` the number of an entry in its log, and `*` marks what repeats.
  */
 import { ByteReader, ByteWriter, malformed } from './bytes.js';
-import { PART } from './entry-head.js';
+import { BACK_AT } from './entry-bytes.js';
+import { PART, partAt } from './entry-head.js';
 import type { Generation, LogId, NodeId, Slot } from './ids.js';
 import { LIMITS } from './limits.js';
 
@@ -272,6 +273,24 @@ class PartReader extends ByteReader {
     if (slot > 65_535) malformed('slot');
     return slot;
   }
+}
+
+/** The slot that a part belongs to; undefined for survivors and notes. Malformed bytes give some number. */
+export function slotOfPart(bytes: Buffer, start: number): Slot | undefined {
+  const part = partAt(bytes, start);
+  if (part === PART.entry || part === PART.kept) {
+    let at = start + BACK_AT;
+    while (bytes[at++]! >= 0x80);
+    return bytes[at]! | (bytes[at + 1]! << 8);
+  }
+  const facts = part === PART.removed ? bytes[start]! & FACTS_MASK : FACTS.removed;
+  if (facts === FACTS.survivors || facts === FACTS.notes) return undefined;
+  let slot = 0;
+  for (let at = start + HEAD_BYTES, shift = 0; shift <= 14; at++, shift += 7) {
+    slot |= (bytes[at]! & 0x7f) << shift;
+    if (!(bytes[at]! >= 0x80)) break;
+  }
+  return slot;
 }
 
 export function readRun(bytes: Buffer, start: number, length: number): Run {

@@ -18,6 +18,7 @@ import { formatPosition, type Position, parsePosition } from '../../lib/wire/pos
 import { readFacts, readRun } from '../../lib/wire/push.js';
 import type { ReplicationMessage } from '../../lib/wire/replication.js';
 import { SeededRandom } from '../sim/world-random.js';
+import { MemoryJournal } from './memory-journal.js';
 
 const NODES = ['n1', 'n2', 'n3'] as const;
 const PARAMETERS = { slots: 16, copies: 2, loadTolerance: 0 };
@@ -33,7 +34,7 @@ interface ScriptedNode {
   generation: number;
   isUp: boolean;
   /** The journal, which survives a restart. */
-  journal: Uint8Array[];
+  journal: MemoryJournal;
 }
 
 function tableOf(live: readonly string[]): Table {
@@ -165,7 +166,7 @@ export class ScriptedCluster {
   #start(name: string): void {
     const previous = this.#nodes.get(name);
     const generation = (previous?.generation ?? 0) + 1;
-    const journal: Uint8Array[] = [];
+    const journal = new MemoryJournal(this.#nodes.get(name)?.journal.files);
     const options = {
       ...CHANNELS_DEFAULTS,
       copies: 2,
@@ -181,20 +182,16 @@ export class ScriptedCluster {
     const isFounder = false;
     const reads = new LocalReads(channels, new LostLogs(store, copies, isFounder), { at: (now) => now });
     this.#nodes.set(name, { channels, reads, slices: ports.slices, generation, isUp: true, journal });
-    if (previous !== undefined) channels.restore(previous.journal, this.#now);
+    if (previous !== undefined) channels.restore(journal.records(), this.#now);
   }
 
-  #portsOf(name: string, journal: Uint8Array[]): ChannelsPorts {
+  #portsOf(name: string, journal: MemoryJournal): ChannelsPorts {
     const table = tableOf(NODES);
     return {
       send: (to, message) => void this.#messages.push({ from: name, to, message }),
       random: this.#random,
       slices: new Slices(() => undefined),
-      journal: {
-        append: (record) => void journal.push(record.slice()),
-        begin: () => undefined,
-        complete: () => undefined,
-      },
+      journal,
       timeAt: (now) => EPOCH_MS + now,
       isTimeKnown: () => true,
       slotOf: (channel) => table.slotOf(channel),

@@ -34,17 +34,22 @@ testWithTar('a node that is killed while it converts format 1 has everything at 
   const first = await openStored(t, stored, { data: done });
   await untilRewritten(done);
   await first.close();
-  const converted = await readFile(join(done, 'history-000002.log'));
-  // what a kill leaves: the old file, and the new one empty, with part of its header, half written, or complete
-  for (const length of [0, 20, converted.length >> 1, converted.length]) {
-    const data = join(stored.folder, `cut-${length}`);
+  const snapshots = await historyFilesOf(done);
+  // what a kill leaves: the old file, some snapshots, and a part of the next
+  for (const count of [0, 1, snapshots.length >> 1, snapshots.length]) {
+    const data = join(stored.folder, `cut-${count}`);
     await cp(old, data, { recursive: true });
-    await writeFile(join(data, 'history-000002.log'), converted.subarray(0, length));
+    for (const name of snapshots.slice(0, count)) await cp(join(done, name), join(data, name));
+    for (const name of snapshots.slice(count, count + 1))
+      await writeFile(join(data, `${name}.new`), (await readFile(join(done, name))).subarray(0, 150));
     const node = await openStored(t, stored, { data });
+    t.is(node.restored!.damaged, 0);
     await assertHolds(t, node, stored.sets['killed']!);
     await untilRewritten(data);
     await node.close();
-    const isTorn = length > 0 && length < converted.length;
-    t.deepEqual(await historyFilesOf(data), [...(isTorn ? ['history-000002.log.damaged'] : []), 'history-000003.log']);
+    t.is((await historyFilesOf(data)).length, snapshots.length);
+    const again = await openStored(t, stored, { data });
+    await assertHolds(t, again, stored.sets['killed']!);
+    await again.close();
   }
 });

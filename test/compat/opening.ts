@@ -75,7 +75,9 @@ async function assertRestores(t: ExecutionContext, stored: Unpacked, backup: str
   await node.close();
 }
 
-/** Resolves when the node has written its history to a new file, and the older ones are deleted or set aside. */
+/** Resolves when the node has written its history to snapshots, and the older files are deleted or set aside. */
 export function untilRewritten(data: string): Promise<void> {
-  return until(() => journalFilesIn(data).length === 1, 'the history to be rewritten');
+  const isCurrent = ({ path }: { readonly path: string }): boolean =>
+    existsSync(path) && readHeader(path)?.role !== undefined;
+  return until(() => journalFilesIn(data).every(isCurrent), 'the history to be rewritten');
 }

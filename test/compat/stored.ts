@@ -117,7 +117,12 @@ export async function readState(node: { readonly url: string }, channel: string)
   return { state, base64 };
 }
 
-export async function assertHolds(t: ExecutionContext, node: { readonly url: string }, set: StoredSet): Promise<void> {
+export async function assertHolds(
+  t: ExecutionContext,
+  node: { readonly url: string },
+  set: StoredSet,
+  { hasGaps = false } = {},
+): Promise<void> {
   t.true(set.channels.length > 0 && set.resume.length > 0);
   for (const { message, code } of set.repeats ?? [])
     t.is((await post(node, '/v1/publish', message)).body.error?.code, code, JSON.stringify(message));
@@ -132,7 +137,7 @@ export async function assertHolds(t: ExecutionContext, node: { readonly url: str
   for (const { channel, position, rest } of set.resume) {
     const { messages, gap } = await readChannel(node, channel, position);
     const wanted = set.channels.find(({ name }) => name === channel)!.messages.slice(-rest);
-    t.false(gap, channel);
+    t.is(gap, hasGaps, channel);
     t.is(JSON.stringify(messages), JSON.stringify(wanted), `${channel} after ${position}`);
   }
   for (const channel of set.refuses)

@@ -1,5 +1,7 @@
 /** A node never deletes or overwrites a file that it could not read whole, and leaves the data of a later release alone. */
+
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { appendFile, lstat, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -11,7 +13,7 @@ import { lockDirectory } from '../../lib/node/store/lock.js';
 import { frameOf, readHeader } from '../../lib/node/store/records.js';
 import { VERSION } from '../../lib/node/version.js';
 import { run } from '../cli/running.js';
-import { startNode } from '../node/running.js';
+import { startNode, until } from '../node/running.js';
 import { testWithTar, untilRewritten } from './opening.js';
 import { ARCHIVES, assertHolds, checksumsOf, emptyFolder, openStored, unpack } from './stored.js';
 
@@ -27,10 +29,10 @@ async function usedFolder(t: ExecutionContext): Promise<string> {
   return data;
 }
 
-async function restart(t: ExecutionContext, data: string): Promise<void> {
+async function restart(t: ExecutionContext, data: string, isDone = (): boolean => true): Promise<void> {
   const node = await startNode(t, { data });
   t.like(await node.history('room'), { messages: [{ data: 'hello' }] });
-  await untilRewritten(data);
+  await until(isDone, 'the damaged file to be replaced');
   await node.close();
 }
 
@@ -52,7 +54,7 @@ for (const [what, bytes] of Object.entries(ENDINGS)) {
     await appendFile(join(data, FIRST_FILE), bytes);
     await writeFile(join(data, `${FIRST_FILE}.damaged`), 'earlier');
     const before = await checksumsOf(data);
-    await restart(t, data);
+    await restart(t, data, () => !existsSync(join(data, FIRST_FILE)));
     t.like(await checksumsOf(data), {
       [`${FIRST_FILE}.damaged`]: before[`${FIRST_FILE}.damaged`],
       [`${FIRST_FILE}.damaged.2`]: before[FIRST_FILE],
@@ -60,7 +62,7 @@ for (const [what, bytes] of Object.entries(ENDINGS)) {
   });
 }
 
-testWithTar('an invalid record of format 1 costs only itself, and its file is set aside', async (t) => {
+testWithTar('an invalid record of format 1 costs only itself and a gap, and its file is set aside', async (t) => {
   const stored = await unpack(t, join(ARCHIVES, 'a4e7996.tgz'));
   const data = join(stored.folder, 'killed');
   const bytes = await readFile(join(data, FIRST_FILE));
@@ -69,7 +71,7 @@ testWithTar('an invalid record of format 1 costs only itself, and its file is se
   await writeFile(join(data, FIRST_FILE), changed);
   const node = await openStored(t, stored, { data });
   t.is(node.restored!.damaged, 1);
-  await assertHolds(t, node, stored.sets['killed']!);
+  await assertHolds(t, node, stored.sets['killed']!, { hasGaps: true });
   await untilRewritten(data);
   t.true(changed.equals(await readFile(join(data, `${FIRST_FILE}.damaged`))));
 });

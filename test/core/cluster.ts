@@ -5,6 +5,7 @@
 
 import type { DrainProgress, NodePorts, NodeState, OpenSocket } from '../../lib/core/api.js';
 import { CHANNELS_DEFAULTS, type ChannelsOptions } from '../../lib/core/channel/options.js';
+import type { JournalDamage } from '../../lib/core/channel/ports.js';
 import { TIMINGS } from '../../lib/core/membership/options.js';
 import { Core } from '../../lib/core/node.js';
 import type { ScalingOptions } from '../../lib/core/scaling/options.js';
@@ -15,6 +16,7 @@ import type { AppendResult, Entry } from '../../lib/core/types.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
 import { type NewMessage, positionAfter } from '../../lib/wire/entry.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
+import { MemoryJournal } from '../channel/memory-journal.js';
 import {
   fakeSignature,
   idOfKey,
@@ -113,12 +115,16 @@ export class TestCluster {
       scaling?: ScalingOptions;
       /** Journal records from which the node restores its history. */
       records?: Iterable<Uint8Array>;
+      damage?: JournalDamage;
+      journal?: MemoryJournal;
     } = {},
   ): TestNode {
     const index = this.nodes.length;
     const key = keyOfNumber(index);
     const url = `http://node${index}:7400`;
     const channels = { ...CHANNELS_DEFAULTS, ...options.channels };
+    const journal = options.journal ?? (this.onWriting && new MemoryJournal());
+    if (journal !== undefined) journal.onAppend = (record) => this.onWriting?.(index, record);
     const core = new Core(
       {
         membership: {
@@ -142,7 +148,7 @@ export class TestCluster {
         drainTimeoutMs: options.drainTimeoutMs ?? 10_000,
         scaling: options.scaling ?? SCALING_DEFAULTS,
       },
-      this.#ports(index),
+      this.#ports(index, journal),
     );
     const node: TestNode = {
       index,
@@ -155,7 +161,7 @@ export class TestCluster {
       needsFlush: false,
     };
     this.nodes.push(node);
-    if (options.records !== undefined) core.restore(options.records, this.now);
+    if (options.records !== undefined) core.restore(options.records, this.now, options.damage);
     core.start(this.now);
     return node;
   }
@@ -302,7 +308,7 @@ export class TestCluster {
     else this.#events.splice(i, 0, event);
   }
 
-  #ports(index: number): NodePorts {
+  #ports(index: number, journal: MemoryJournal | undefined): NodePorts {
     const self = () => this.nodes[index]!;
     const open = (url: string): void => {
       const other = this.nodes.find((n) => n.url === url);
@@ -326,9 +332,7 @@ export class TestCluster {
       openSockets: () => self().sockets,
       ...(this.onInspect && { inspect: (question: string) => this.onInspect!(self().core, question) }),
       ...(this.busyShare && { busyShare: this.busyShare }),
-      ...(this.onWriting === undefined
-        ? {}
-        : { journal: { append: (record) => this.onWriting?.(index, record), begin: () => {}, complete: () => {} } }),
+      ...(journal && { journal }),
       sendFrame: (peer, url, bytes) => {
         this.onOutput?.(self(), bytes);
         const other = this.nodes.find((n) => n.core.id === peer);

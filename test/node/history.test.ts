@@ -45,11 +45,6 @@ class RecordingCore extends Core {
     return { messages: this.restored.length, channels: 1, bytes: 0, damaged: 0 };
   }
 
-  override start(now: number): void {
-    this.#rewriteJournal();
-    super.start(now);
-  }
-
   override publish(request: AppendRequest, now: number): void {
     super.publish(request, now);
     if (this.failsToWrite && this.catchesErrors) this.#fail();
@@ -68,12 +63,6 @@ class RecordingCore extends Core {
     } catch (error) {
       if (!this.catchesErrors) throw error;
     }
-  }
-
-  #rewriteJournal(): void {
-    this.journal?.begin();
-    for (const text of this.restored) this.journal?.append(Buffer.from(text));
-    this.journal?.complete();
   }
 }
 
@@ -105,7 +94,7 @@ test('after a restart, the core first gets the records that the node wrote', asy
   await second.node.close();
   t.deepEqual((await readdir(data)).sort(), [
     'generation',
-    'history-000002.log',
+    'history-000001.log',
     'identity.key',
     'last-held',
     'members',

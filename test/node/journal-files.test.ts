@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import { OptionError } from '../../lib/config/options.js';
-import type { Restored } from '../../lib/core/channel/ports.js';
+import { SHARDS } from '../../lib/core/channel/journal-layout.js';
 import { Stats } from '../../lib/node/stats.js';
-import { type HistoryError, JournalFiles } from '../../lib/node/store/journal-files.js';
+import { type HistoryError, JournalFiles, type JournalOptions } from '../../lib/node/store/journal-files.js';
 import { testWithBash } from '../needs.js';
 import { until } from './running.js';
 
-const SCOPE = { cluster: 'default', slots: 64 };
+const SCOPE = { cluster: 'default', slots: 64, historyMemory: 1024 * 1024, fsync: 'second' } as const;
 /** The length and two checksums before each record. */
 const PREFIX_BYTES = 12;
 
@@ -31,21 +31,21 @@ async function directory(t: ExecutionContext): Promise<string> {
   return path;
 }
 
-async function open(t: ExecutionContext, path: string, scope = SCOPE): Promise<Opened> {
+async function open(t: ExecutionContext, path: string, more: Partial<JournalOptions> = {}): Promise<Opened> {
   const opened = { stats: new Stats(), warnings: [] as Opened['warnings'], failures: [] as HistoryError[] };
   const events = {
     onWarning: (text: string, isAlarm: boolean) => void opened.warnings.push({ text, isAlarm }),
     onFailure: (error: HistoryError) => void opened.failures.push(error),
+    onSynced: () => undefined,
   };
-  const store = await JournalFiles.open(path, scope, events, opened.stats);
+  const store = await JournalFiles.open(path, { ...SCOPE, ...more }, events, opened.stats);
   t.teardown(() => store.close());
   return { ...opened, store };
 }
 
-/** Writes these records to a new file without calling `complete`, so older files stay. Returns its path. */
+/** Writes these records to a new file. Returns its path. */
 async function writeJournal(t: ExecutionContext, path: string, texts: readonly string[]): Promise<string> {
   const { store } = await open(t, path);
-  store.begin();
   for (const text of texts) store.append(Buffer.from(text));
   await store.close();
   return join(path, (await filesOf(path)).at(-1)!);
@@ -55,14 +55,39 @@ async function filesOf(path: string): Promise<string[]> {
   return (await readdir(path)).filter((name) => name.startsWith('history-')).sort();
 }
 
-function textsOf(store: JournalFiles): string[] {
-  return [...store.records()].map((record) => Buffer.from(record).toString());
+/** Restores into a core that accepts every record. */
+function restore(store: JournalFiles) {
+  const records: Buffer[] = [];
+  let hasLostRecords = false;
+  const { damaged } = store.restore(
+    {
+      restore: (all, _, damage) => {
+        for (const record of all) records.push(Buffer.from(record));
+        hasLostRecords = damage!.hasLostRecords;
+        return { messages: records.length, channels: 0, bytes: 0, damaged: 0 };
+      },
+    },
+    0,
+  );
+  return { records, damaged, hasLostRecords };
 }
 
-/** A fake core that accepts every record. */
-function countingRestore(records: Iterable<Uint8Array>): Restored {
-  return { messages: [...records].length, channels: 0, bytes: 0, damaged: 0 };
+function textsOf(store: JournalFiles): string[] {
+  return restore(store).records.map(String);
 }
+
+/** Writes a snapshot of each shard, with the record `shard N`. */
+async function writeSnapshots(store: JournalFiles, count = SHARDS): Promise<void> {
+  for (let shard = 0; shard < count; shard++) {
+    store.beginSnapshot(shard);
+    store.addToSnapshot(Buffer.from(`shard ${shard}`));
+    store.endSnapshot();
+    if (shard % 2 === 0) store.saveSnapshotNow();
+    else await until(() => !store.isSavingSnapshot, 'the snapshot to be saved');
+  }
+}
+
+const SNAPSHOT_TEXTS = Array.from({ length: SHARDS }, (_, shard) => `shard ${shard}`);
 
 test('records are read back unchanged and in their order', async (t) => {
   const path = await directory(t);
@@ -80,9 +105,8 @@ test('records of every size are read back, wherever they are in the file', async
   const sizes = [1, 20, 1024 * 1024 - 9, 3 * 1024 * 1024, 7, 1024 * 1024, 5_000_000, 1];
   const records = sizes.map((size, i) => Buffer.alloc(size, i + 1));
   const { store } = await open(t, path);
-  store.begin();
   for (const record of records) store.append(record);
-  const read = [...store.records()];
+  const read = restore(store).records;
   t.deepEqual(
     read.map(({ length }) => length),
     sizes,
@@ -93,7 +117,6 @@ test('records of every size are read back, wherever they are in the file', async
 test('a record is in the file as soon as it is appended', async (t) => {
   const path = await directory(t);
   const { store } = await open(t, path);
-  store.begin();
   store.append(Buffer.from('one'));
   // the directory itself is locked while its store is open
   const copy = await directory(t);
@@ -106,35 +129,78 @@ test('only the system user of the node can read the history files', async (t) =>
   t.is((await stat(file)).mode & 0o777, 0o600);
 });
 
-test('older files are deleted once the new one is complete, and until then all are read, the oldest first', async (t) => {
+test('log files are deleted once every shard has a later snapshot, and so is a snapshot that a later one replaces', async (t) => {
   const path = await directory(t);
-  await writeJournal(t, path, ['a1', 'a2']);
-  await writeJournal(t, path, ['b1']);
+  await writeJournal(t, path, ['old']);
   const { store, stats } = await open(t, path);
-  t.deepEqual(textsOf(store), ['a1', 'a2', 'b1']);
-  store.begin();
-  store.append(Buffer.from('c1'));
-  t.deepEqual(textsOf(store), ['a1', 'a2', 'b1', 'c1']);
-  t.deepEqual(await filesOf(path), ['history-000001.log', 'history-000002.log', 'history-000003.log']);
-  store.complete();
-  store.append(Buffer.from('c2'));
+  await writeSnapshots(store, SHARDS - 1);
+  t.true((await filesOf(path)).includes('history-000001.log'));
+  await writeSnapshots(store);
+  store.append(Buffer.from('new'));
   await store.close();
-  t.deepEqual(await filesOf(path), ['history-000003.log']);
-  t.deepEqual(textsOf((await open(t, path)).store), ['c1', 'c2']);
-  t.is(stats.diskBytes, (await stat(join(path, 'history-000003.log'))).size);
+  const sizes = await Promise.all((await filesOf(path)).map(async (name) => (await stat(join(path, name))).size));
+  t.is(sizes.length, SHARDS + 1);
+  t.is(
+    stats.diskBytes,
+    sizes.reduce((sum, size) => sum + size),
+  );
+  const next = await open(t, path);
+  t.deepEqual(textsOf(next.store), [...SNAPSHOT_TEXTS, 'new']);
+  t.deepEqual(next.warnings, []);
 });
 
-test('if a new file begins while older ones are being deleted, the one before it is kept', async (t) => {
+test('an unfinished snapshot leaves nothing behind, whether its process closes or is killed', async (t) => {
   const path = await directory(t);
-  await writeJournal(t, path, ['a']);
+  await writeJournal(t, path, ['one']);
   const { store } = await open(t, path);
-  store.begin();
-  store.append(Buffer.from('b'));
-  store.complete();
-  store.begin();
-  store.append(Buffer.from('c'));
+  store.beginSnapshot(0);
+  store.addToSnapshot(Buffer.from('half'));
+  const killed = await directory(t);
+  for (const name of await filesOf(path)) await copyFile(join(path, name), join(killed, name));
+  t.deepEqual(await filesOf(killed), ['history-000001.log', 'history-000002.log.new']);
   await store.close();
-  t.deepEqual(textsOf((await open(t, path)).store), ['b', 'c']);
+  t.deepEqual(textsOf((await open(t, killed)).store), ['one']);
+  for (const folder of [path, killed]) t.deepEqual(await filesOf(folder), ['history-000001.log']);
+});
+
+const LOSSES: Record<string, (fileOf: (number: number) => string) => Promise<void>> = {
+  'a snapshot is deleted': (fileOf) => unlink(fileOf(5)),
+  'a log file is deleted': (fileOf) => unlink(fileOf(SHARDS + 2)),
+  'a snapshot is cut between two records': async (fileOf) =>
+    truncate(fileOf(5), (await readFile(fileOf(5))).indexOf('shard 3') - PREFIX_BYTES),
+  'a log file is cut between two records': async (fileOf) =>
+    truncate(fileOf(SHARDS + 2), (await readFile(fileOf(SHARDS + 2))).indexOf('two') - PREFIX_BYTES),
+};
+
+for (const [name, lose] of Object.entries(LOSSES)) {
+  test(`a node warns, and knows that it has lost records, if ${name}`, async (t) => {
+    const path = await directory(t);
+    await writeJournal(t, path, ['old']);
+    const first = await open(t, path);
+    await writeSnapshots(first.store);
+    await first.store.close();
+    await writeJournal(t, path, ['one', 'two']);
+    await writeJournal(t, path, ['three']);
+    await lose((number) => join(path, `history-${String(number).padStart(6, '0')}.log`));
+    const { store, warnings } = await open(t, path);
+    t.true(restore(store).hasLostRecords);
+    t.true(warnings.length > 0 && warnings.every(({ isAlarm }) => isAlarm));
+  });
+}
+
+test('a write that a kill has ended at the border of a page is no loss, and its file is not kept', async (t) => {
+  const path = await directory(t);
+  await truncate(await writeJournal(t, path, ['one', 'x'.repeat(10_000)]), 8_192);
+  const { store } = await open(t, path);
+  t.like(restore(store), { damaged: 1, hasLostRecords: false });
+  await writeSnapshots(store);
+  await store.close();
+  t.is((await filesOf(path)).length, SHARDS);
+});
+
+test('a node warns if its disk is too small for the budget', async (t) => {
+  const { warnings } = await open(t, await directory(t), { historyMemory: 2 ** 50 });
+  t.regex(warnings[0]!.text, /^the disk of .* has \d+ MiB free, but history may need \d+ MiB more/);
 });
 
 test('a record cut off by the end of the file is skipped, and reported with its place', async (t) => {
@@ -148,7 +214,7 @@ test('a record cut off by the end of the file is skipped, and reported with its 
   const offset = size - PREFIX_BYTES - 'three'.length;
   const text = `${file} ends within a record that begins at byte ${offset}: skipping ${size - 2 - offset} bytes`;
   t.deepEqual(warnings, [{ text, isAlarm: false }]);
-  t.is(store.restore({ restore: countingRestore }, Date.now()).damaged, 1);
+  t.like(restore(store), { damaged: 1, hasLostRecords: true });
 });
 
 test('a record cut off within its length and checksums is skipped too', async (t) => {
@@ -173,10 +239,13 @@ test('after a flipped bit the rest of the file is skipped, but not the next file
   t.deepEqual(textsOf(store), ['one', 'four']);
   const text = `${file} is unreadable from the record that begins at byte ${at - PREFIX_BYTES}: skipping ${bytes.length - at + PREFIX_BYTES} bytes`;
   t.deepEqual(warnings, [{ text, isAlarm: true }]);
-  store.begin();
-  store.complete();
+  await writeSnapshots(store);
   await store.close();
-  t.deepEqual(await filesOf(path), ['history-000001.log.damaged', 'history-000003.log'], 'the damaged one is renamed');
+  t.deepEqual(
+    (await filesOf(path)).slice(0, 2),
+    ['history-000001.log.damaged', 'history-000003.log'],
+    'the damaged one is renamed',
+  );
   t.deepEqual(await readFile(`${file}.damaged`), bytes);
 });
 
@@ -190,10 +259,9 @@ test('a damaged length is not mistaken for a cut-off record', async (t) => {
   const { store, warnings } = await open(t, path);
   t.deepEqual(textsOf(store), ['one']);
   t.true(warnings[0]!.isAlarm);
-  store.begin();
-  store.complete();
+  await writeSnapshots(store);
   await store.close();
-  t.deepEqual(await filesOf(path), ['history-000001.log.damaged', 'history-000002.log']);
+  t.deepEqual((await filesOf(path)).slice(0, 2), ['history-000001.log.damaged', 'history-000002.log']);
 });
 
 test('zeros at the end of a file, as after a power loss, are not records', async (t) => {
@@ -217,7 +285,7 @@ test('a file with a wrong header is skipped with a warning, an empty one without
     warnings.map(({ text }) => /history-000007\.log .* byte 0: skipping 13 bytes/.test(text)),
     [true],
   );
-  store.begin();
+  store.append(Buffer.from('two'));
   t.true((await filesOf(path)).includes('history-000009.log'));
 });
 
@@ -242,7 +310,6 @@ test('an unusable directory is reported as an error of its option', async (t) =>
 test('once a file has disappeared from its directory, nothing more is written', async (t) => {
   const path = await directory(t);
   const { store, failures } = await open(t, path);
-  store.begin();
   store.append(Buffer.from('one'));
   await unlink(join(path, 'history-000001.log'));
   await until(() => failures.length > 0, 'the loss of the file to be noticed');
@@ -251,10 +318,7 @@ test('once a file has disappeared from its directory, nothing more is written', 
     t.throws(() => store.append(Buffer.from('two'))),
     failures[0]!,
   );
-  t.is(
-    t.throws(() => store.begin()),
-    failures[0]!,
-  );
+  t.false(store.beginSnapshot(0));
 });
 
 testWithBash('a failed write is reported with its file and cause, and nothing is written after it', async (t) => {
@@ -267,9 +331,7 @@ testWithBash('a failed write is reported with its file and cause, and nothing is
     const attempt = (text) => {
       try { store.append(Buffer.from(text)); return 'written'; } catch (error) { return error.name + ' ' + error.message; }
     };
-    store.begin();
     const outcomes = ['one', 'x'.repeat(2_000), 'three'].map(attempt);
-    store.complete();
     await store.close();
     console.log(JSON.stringify(outcomes));`;
   const script = `ulimit -f 1; exec "$0" --input-type=module -e "$1"`;
@@ -278,10 +340,9 @@ testWithBash('a failed write is reported with its file and cause, and nothing is
   t.is(one, 'written');
   t.regex(two!, /^HistoryError could not write history to .*history-000001\.log: EFBIG: file too large, write$/);
   t.is(three, two);
-  t.is((await stat(join(path, 'history-000001.log'))).size, 1_024);
   const { store, warnings } = await open(t, path);
   t.deepEqual(textsOf(store), ['one']);
-  t.is(warnings.length, 1);
+  t.deepEqual(warnings, [], 'no part of the failed record is left');
 });
 
 test('only one process at a time can use a directory, and a killed process does not leave it locked', async (t) => {

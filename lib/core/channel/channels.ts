@@ -11,6 +11,7 @@ import { COST_PER_SHARE } from '../slices.js';
 import type { Table } from '../table/table.js';
 import type { EntryRequest } from '../types.js';
 import { Copies, ROLE } from './copies.js';
+import { forgetDamage, judgeDamage, noteDamage } from './damage.js';
 import { Delivery } from './delivery.js';
 import { Eviction } from './eviction.js';
 import { FormerSlots } from './former-slots.js';
@@ -20,13 +21,14 @@ import { Lease } from './lease.js';
 import { LimitChanges } from './limit-changes.js';
 import type { ChannelsOptions } from './options.js';
 import { Owner } from './owner.js';
-import type { ChannelsPorts, LivePeer, Restored } from './ports.js';
+import type { ChannelsPorts, JournalDamage, LivePeer, Restored } from './ports.js';
 import { Receiver } from './receiver.js';
 import { Retention } from './retention.js';
 import { Sender } from './sender.js';
 import { copyStore } from './slot-copy.js';
 import { SlotRound } from './slot-round.js';
 import { ChannelStore } from './store.js';
+import type { SyncBarrier } from './sync-barrier.js';
 import { Takeover } from './takeover.js';
 
 /** While publishes wait for their answers, they are checked for timeouts this often. */
@@ -37,6 +39,12 @@ const RETENTION_INTERVAL_MS = 1_000;
  * garbage collector would copy them all, which costs a tenth of the time.
  */
 const APPENDS_PER_FLUSH = 64;
+
+/**
+ * A journal also has messages that were evicted. Which are the oldest is only known once it has been read, so until then history may
+ * take this share of its memory.
+ */
+const RESTORE_MEMORY_SHARE = 1.5;
 
 /** A wrong clock may have put stamps into the future, but only a faulty peer asks for one beyond ten years. */
 const STAMPS_AHEAD_MS_MAX = 10 * 365 * 86_400_000;
@@ -62,6 +70,7 @@ export class Channels {
   readonly #keyUpkeep: KeyUpkeep;
   readonly #formerSlots: FormerSlots;
   readonly #journal: Journal | null;
+  readonly #barrier: SyncBarrier | null;
   readonly #updateHolders: SlotRound;
   readonly #syncSlots: SlotRound;
   /** When `tick` does each of these next; 0 before it first runs. */
@@ -95,10 +104,11 @@ export class Channels {
     });
     this.#updateHolders = new SlotRound(this.store.slots, ports.slices);
     this.#syncSlots = new SlotRound(this.store.slots, ports.slices);
-    this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports.slices);
+    this.#journal = ports.journal === undefined ? null : new Journal(this.store, ports.journal, ports);
+    this.#barrier = this.#journal?.barrier ?? null;
     this.#retention = new Retention(this.store, ports);
     this.limitChanges = new LimitChanges(this.store, ports);
-    this.#delivery = new Delivery(this.store, this.copies, this.#retention, ports);
+    this.#delivery = new Delivery(this.store, this.copies, this.#retention, this.#barrier, ports);
     this.#owner = new Owner(this.store, this.copies, this.#delivery, this.#journal, {
       random: ports.random,
       lease: this.lease,
@@ -106,33 +116,36 @@ export class Channels {
       awaitsEntries: (slot) => this.#takeover.awaitsEntries(slot),
     });
     this.#receiver = new Receiver(this.store, this.copies, this.#delivery, ports);
-    this.#sender = new Sender(this.store, this.copies, ports);
+    this.#sender = new Sender(this.store, this.copies, this.#barrier, ports);
     this.#takeover = new Takeover(this.store, this.copies, this.#delivery, this.#owner, ports);
     this.#eviction = new Eviction(this.store, ports);
     this.#keyUpkeep = new KeyUpkeep(this.store, this.copies, this.#owner, { ...ports, lease: this.lease, isReadable });
-    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () => this.#journal?.rewriteSoon());
+    this.#formerSlots = new FormerSlots(this.store, this.copies, ports.slices, () =>
+      this.#journal?.compaction.eraseSoon(),
+    );
   }
 
   /** Reads the journal of an earlier process of this node. Call it before the first `setTable`. */
-  restore(records: Iterable<Uint8Array>, now: number): Restored {
+  restore(records: Iterable<Uint8Array>, now: number, damage?: JournalDamage): Restored {
     this.lease.begin(now);
     let damaged = 0;
     for (const record of records) {
       try {
-        // an entry written during a rewrite may come before the copy of its slot, and be refused here. The copy has it too
         this.#receiver.push(null, record, now);
       } catch {
         damaged++;
       }
       this.#retention.trim(now);
       this.limitChanges.makeRoom(Number.POSITIVE_INFINITY);
-      this.#eviction.keepUp();
+      this.#eviction.evictAbove(RESTORE_MEMORY_SHARE);
     }
+    this.#eviction.evictAbove(1);
     this.limitChanges.onRestored(now);
     // the time since the last sweep is so long that this one checks all channels
     this.#retention.sweep(Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY);
     for (const slot of this.store.withUnknownLogs.keys()) this.#retention.countOldValuesAsSeen(slot, now);
-    this.#journal?.startRewrite(now);
+    if (damaged > 0 || damage?.hasLostRecords) noteDamage(this.store, this.copies, now);
+    this.#journal?.compaction.onRestored(damaged + (damage?.damagedPlaces ?? 0) > 0, now);
     const { entries: messages, channels, bytes } = this.store.sizes;
     if (messages > 0) this.#ports.log('restored', `${messages} messages of ${channels} channels, ${damaged} damaged`);
     return { messages, channels, bytes, damaged };
@@ -147,6 +160,7 @@ export class Channels {
     const { gained, lost } = this.copies.adopt(table, live, now, machines);
     // new entries must outrank those that the earlier owner could not commit, even if its clock is ahead
     if (gained.length > 0) this.store.closed.raiseFloor(this.store.stampAt(now + (this.#ports.aheadMs?.() ?? 0)));
+    judgeDamage(this.store, this.copies, now);
     this.#takeover.lose(lost, now);
     this.#takeover.gain(gained, wasPlanned, now);
     this.#takeover.onTable(now);
@@ -280,6 +294,7 @@ export class Channels {
 
   /** Call it when `store.closed.notes` have changed. */
   writeNotes(): void {
+    judgeDamage(this.store, this.copies, this.#ports.slices.now);
     this.#journal?.onNotesChanged();
   }
 
@@ -299,7 +314,7 @@ export class Channels {
     this.lease.tick(now);
     this.#takeover.tick(now);
     if (now >= this.#receiver.answerAt) this.#receiver.answerOverdueAsks(now);
-    this.#journal?.tick(now);
+    this.#journal?.compaction.tick(now);
     if (now >= this.#timeoutCheckAt) {
       this.#timeoutCheckAt = now + TIMEOUT_CHECK_MS;
       if (this.copies.updateZones(now)) this.#onHoldersChange({ isUrgent: true }, now);
@@ -315,7 +330,9 @@ export class Channels {
       this.#keyUpkeep.tick(now);
       this.#formerSlots.tick(now);
       this.#takeover.forgetAwaited(now);
-      if (this.#journal?.needsRewrite(now)) this.#journal.startRewrite(now);
+      forgetDamage(this.store, now);
+      this.#journal?.compaction.check(now);
+      this.#barrier?.check(this.copies.livePeers().length >= this.copies.requiredHolders);
     }
     if (now >= this.#syncAt) {
       if (this.#syncAt > 0) this.#sync(now);
@@ -334,7 +351,7 @@ export class Channels {
 
   nextWakeAt(): number {
     const timeoutCheckAt = this.#delivery.hasWaitingPublishes ? this.#timeoutCheckAt : Number.POSITIVE_INFINITY;
-    const journalAt = this.#journal?.nextWakeAt() ?? Number.POSITIVE_INFINITY;
+    const journalAt = this.#journal?.compaction.nextWakeAt() ?? Number.POSITIVE_INFINITY;
     const takeoverAt = Math.min(this.#takeover.nextWakeAt(), this.#receiver.answerAt, this.lease.renewAt);
     return Math.min(timeoutCheckAt, journalAt, takeoverAt, this.#sender.nextWakeAt(), this.#retentionAt, this.#syncAt);
   }
@@ -351,6 +368,7 @@ export class Channels {
     this.#hasReceived = false;
     this.lease.update(now);
     this.#journal?.flush();
+    this.#barrier?.release();
     this.#takeover.flush(now);
     this.#sender.flush(now);
     if (this.#delivery.hasWork) this.#delivery.advance(now);

@@ -15,6 +15,7 @@ import type { ParentSlot, SlotLog } from './log.js';
 import type { ChannelsPorts } from './ports.js';
 import type { Retention } from './retention.js';
 import type { ChannelStore } from './store.js';
+import type { SyncBarrier } from './sync-barrier.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
 /** Shared, so it must not be changed. */
@@ -27,6 +28,7 @@ export class Delivery {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
   readonly #retention: Retention;
+  readonly #barrier: SyncBarrier | null;
   readonly #ports: ChannelsPorts;
   /** Logs in which more entries may be committed by now. */
   #toRecheck: SlotLog[] = [];
@@ -48,10 +50,17 @@ export class Delivery {
   #gapCount = 0;
   #hedges = 0;
 
-  constructor(store: ChannelStore, copies: Copies, retention: Retention, ports: ChannelsPorts) {
+  constructor(
+    store: ChannelStore,
+    copies: Copies,
+    retention: Retention,
+    barrier: SyncBarrier | null,
+    ports: ChannelsPorts,
+  ) {
     this.#store = store;
     this.#copies = copies;
     this.#retention = retention;
+    this.#barrier = barrier;
     this.#ports = ports;
   }
 
@@ -143,9 +152,9 @@ export class Delivery {
 
   /** Commits what enough nodes hold by now, and delivers it. */
   advance(now: number): void {
-    const { requiredHolders, self, otherZones } = this.#copies;
+    const { requiredHolders, self } = this.#copies;
     for (const log of this.#toRecheck) {
-      if (!log.slot.isServed || !log.commit(requiredHolders, self.id, otherZones.committableUpTo(log))) continue;
+      if (!log.slot.isServed || !log.commit(requiredHolders, self.id, this.#commitLimitOf(log))) continue;
       this.#deliverPending(log, now);
       if (this.#heldUp.size === 0) continue;
       for (const channel of this.#heldUp.get(log.slot) ?? []) if (channel.isBehind) this.#behind.add(channel);
@@ -161,6 +170,16 @@ export class Delivery {
     const publishes = this.#toAnswer;
     this.#toAnswer = [];
     for (const publish of publishes) this.#answerOrWait(publish);
+  }
+
+  /** Later entries are not in another zone yet, or not on this node's disk. */
+  #commitLimitOf(log: SlotLog): number {
+    const limit = this.#copies.otherZones.committableUpTo(log);
+    if (this.#barrier === null) return limit;
+    return Math.min(
+      limit,
+      this.#barrier.syncedEndOf(log, () => this.recheckCommit(log)),
+    );
   }
 
   /** The usual case: what this process appended is delivered in the order in which it was appended. */

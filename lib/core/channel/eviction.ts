@@ -50,6 +50,18 @@ export class Eviction {
     if (this.#wastesTooMuch) this.#compact(budget);
   }
 
+  /** For a start: if history takes more than this share of its memory, evicts at once until it fits. */
+  evictAbove(share: number): void {
+    const { bytes, channelCount, options } = this.#store;
+    if (bytes > options.historyBytesPerNode * share || channelCount > LIMITS.channelsMax * share) {
+      this.#cursors.clear();
+      this.#makeRoom(Number.POSITIVE_INFINITY);
+    }
+    this.#addedBytes = this.#store.addedBytes;
+    // what is left can be moved together in the background
+    if (this.#wastesTooMuch) this.#compact(share > 1 ? Number.POSITIVE_INFINITY : 0);
+  }
+
   /** Call it about once a second. */
   tick(): void {
     this.#isStuck = false;

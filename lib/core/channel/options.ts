@@ -50,11 +50,13 @@ export interface ChannelsOptions {
   /** The highest rate at which a joining node gets older entries. Each live node sends an equal part. */
   readonly fillBytesPerSecond: number;
   /**
-   * The journal is rewritten when it has grown by this factor since the last rewrite, and is longer than `journalBytesMin`.
-   * Higher values lead to longer files, lower ones to more frequent rewrites.
+   * While history is far below its memory, the journal grows to this many times its size, with at least `journalBytesMin` of log
+   * files. Higher values lead to longer files, lower ones to more snapshots (compaction.ts).
    */
   readonly journalGrowth: number;
   readonly journalBytesMin: number;
+  /** `always`: a node holds an entry only once it is on the disk itself (sync-barrier.ts). */
+  readonly fsync: 'second' | 'always';
   /** A node may act as an owner for this long after enough others have answered it (lease.ts). It follows from the membership's timing. */
   readonly leaseMs: number;
   /** A new owner waits this long before it asks other nodes what they hold, because the table may change back. */
@@ -99,6 +101,7 @@ export const CHANNELS_DEFAULTS: ChannelsOptions = {
   fillBytesPerSecond: 16 * 1024 * 1024,
   journalGrowth: 3,
   journalBytesMin: 64 * 1024 * 1024,
+  fsync: 'second',
   leaseMs: 2_250,
   takeoverDelayMs: 50,
   takeoverTimeoutMs: 800,

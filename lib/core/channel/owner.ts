@@ -264,6 +264,8 @@ export class Owner {
    * That must be enough for the commit, and nothing but earlier publishes in this log may still wait for delivery.
    */
   #mayDelegate(channel: Channel): boolean {
+    // that node would not wait for an fsync
+    if (this.#journal?.barrier) return false;
     return this.#copies.requiredHolders === 2 && !channel.isBehind && !channel.hasDuplicates;
   }
 

@@ -7,6 +7,7 @@ import type { Random } from '../random.js';
 import type { Slices } from '../slices.js';
 import type { Entry, Gap } from '../types.js';
 import type { Channel } from './channel.js';
+import type { JournalFile } from './journal-layout.js';
 
 export interface ChannelsPorts {
   /** Messages to a peer arrive in order. If the link breaks, the last ones may be lost; then `Channels.onPeerDown` is called. */
@@ -65,17 +66,40 @@ export interface CommitWatcher {
   onCommitted(entry: Entry): void;
 }
 
-/** Storage that outlives the process. The next process passes the records to `Channels.restore`, in the order of `append`. */
+/** Storage that outlives the process (journal-layout.ts). The next process passes `currentRecords` to `Channels.restore`. */
 export interface JournalPort {
+  /** Without a snapshot that is not saved yet. */
+  readonly files: readonly JournalFile[];
+  /** Files that are begun from now on get higher numbers. */
+  readonly lastNumber: number;
+  readonly freeBytes: number;
   /**
    * Returns once the operating system has the record, so that it outlives this process.
    * @throws JournalError if that fails; then nothing that this turn has produced may leave the node
    */
   append(record: Uint8Array): void;
-  /** Starts a new journal, which replaces the old one when `complete` is called. */
-  begin(): void;
-  /** Deletes the records from before `begin`. */
-  complete(): void;
+  /** How many records this process has appended, and how many of them are on the disk itself. */
+  readonly appended: number;
+  readonly synced: number;
+  /** Asks for `synced` to reach the present `appended`. Each time it rises, `Channels.flush` is called. */
+  sync(): void;
+  /** Gives the journal up. @throws JournalError */
+  fail(why: string): never;
+  /** Later records go to a new log file. This and the next two return false if they fail, which discards the snapshot. */
+  beginSnapshot(shard: number): boolean;
+  addToSnapshot(record: Uint8Array): boolean;
+  /** Saves the snapshot in the background, and then deletes the `obsoleteFiles`. */
+  endSnapshot(): boolean;
+  readonly isSavingSnapshot: boolean;
+  /** Blocks until that is done. */
+  saveSnapshotNow(): void;
+}
+
+/** What reading the journal's files has shown. It is final after the last record. */
+export interface JournalDamage {
+  readonly damagedPlaces: number;
+  /** Records are missing that may have been acknowledged. */
+  readonly hasLostRecords: boolean;
 }
 
 /** What a node found when it read its journal. */

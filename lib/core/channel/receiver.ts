@@ -127,14 +127,10 @@ export class Receiver {
     const entry = this.#entry.readChecked(bytes, at, bytes.length);
     if (keptNameOf(entry) === undefined || !isLogId(entry.log)) malformed('kept entry');
     if (peer !== null && !this.#copies.slotExists(entry.slot)) malformed('no such slot');
-    // in the journal, new entries of a log may come before the rewritten values of their slot
-    if (peer === null || !this.#store.hasHad(entry)) {
-      this.#store.addKept(entry, now);
-      return true;
-    }
-    // a journal that is being rewritten may not have this value yet, and the rest of the push may skip its entry
-    const newest = this.#store.keys.of(entry.channel)?.newestOf(entry.tagged!.key!);
-    return newest?.version === entry.version && newest.length > 0;
+    // in a journal before format 5, new entries of a log may come before the rewritten values of their slot
+    const isNews = peer === null || !this.#store.hasHad(entry);
+    if (isNews) this.#store.addKept(entry, now);
+    return isNews;
   }
 
   #openRun(peer: Peer | null, { slot: number, log: id, from, upto, count, writer, evicted }: Run, now: number): void {

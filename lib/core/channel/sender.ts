@@ -6,6 +6,7 @@
  */
 import { WIRE_WITH_SLACK } from '../../wire/handshake.js';
 import { LIMITS } from '../../wire/limits.js';
+import type { ReplicationMessage } from '../../wire/replication.js';
 import { Pieces } from '../memory/pieces.js';
 import type { Copies } from './copies.js';
 import type { ReplicaProgress, SlotLog } from './log.js';
@@ -14,6 +15,7 @@ import type { ChannelsPorts } from './ports.js';
 import type { SlotState } from './slot.js';
 import { COPY_STEP_BYTES, copySlot } from './slot-copy.js';
 import type { ChannelStore } from './store.js';
+import type { SyncBarrier } from './sync-barrier.js';
 import type { WaitingPublish } from './waiting-publish.js';
 
 /** Up to this many entries, sending what the peer may already have costs less than asking first. */
@@ -27,14 +29,16 @@ const BACKLOG_REST_MS = 1;
 export class Sender {
   readonly #store: ChannelStore;
   readonly #copies: Copies;
+  readonly #barrier: SyncBarrier | null;
   readonly #ports: ChannelsPorts;
   /** Bytes of the push that is being built. */
   readonly #pieces = new Pieces();
   #lastBatch = 0;
 
-  constructor(store: ChannelStore, copies: Copies, ports: ChannelsPorts) {
+  constructor(store: ChannelStore, copies: Copies, barrier: SyncBarrier | null, ports: ChannelsPorts) {
     this.#store = store;
     this.#copies = copies;
+    this.#barrier = barrier;
     this.#ports = ports;
   }
 
@@ -52,7 +56,12 @@ export class Sender {
 
   #send(peer: Peer, now: number): void {
     if (peer.windowBytes > 0 && (peer.hasQueuedLogs || peer.backlogAt <= now)) this.#push(peer, now);
-    for (const message of peer.takeMessages()) this.#ports.send(peer.id, message);
+    for (const message of peer.takeMessages()) this.#transmit(peer, message);
+  }
+
+  #transmit(peer: Peer, message: ReplicationMessage): void {
+    if (this.#barrier === null) this.#ports.send(peer.id, message);
+    else this.#barrier.send(peer, message);
   }
 
   #push(peer: Peer, now: number): void {
@@ -75,7 +84,7 @@ export class Sender {
     const backlogBytes = bytes.length - awaitedBytes;
     const slackMs = backlogBytes === 0 && this.#hasTimeToConfirm(peer, lastEntries) ? LIMITS.confirmSlackMs : 0;
     peer.onSent({ number, bytes: bytes.length, backlogBytes, sentAt: now, slackMs, lastEntries, delegated });
-    this.#ports.send(peer.id, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
+    this.#transmit(peer, { type: 'push', batch: number, bytes, slackMs: slackMs || undefined });
     for (let i = 0; i < delegated.length; i++) this.#delegate(peer, delegated[i]!);
   }
 

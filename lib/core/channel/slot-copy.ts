@@ -18,6 +18,11 @@ import type { ChannelStore } from './store.js';
 export const COPY_STEP_BYTES = 32 * 1024;
 export const COPY_STEP_COST = 1_000;
 
+/** How many more ids of removed messages may be written. */
+interface IdBudget {
+  left: number;
+}
+
 /** An entry that the copy lacks. */
 interface MissingEntry {
   readonly channel: Channel;
@@ -37,30 +42,44 @@ interface PlannedRun {
 }
 
 /**
- * Everything that a node holds, as records of about `COPY_STEP_BYTES`, each like a push to a peer (`copy`) that has nothing yet.
- * Changes made meanwhile may or may not be included. `includes` chooses the slots.
+ * Everything that a node holds, as records of about `COPY_STEP_BYTES`, each like a push to a peer that has nothing yet.
+ * Changes made meanwhile may or may not be included. `includes` chooses the slots. `idsMax` limits the ids of removed
+ * messages, which `ChannelStore.bytes` does not count.
  */
-export function* copyStore(store: ChannelStore, includes = (_: SlotState): boolean => true): Generator<Uint8Array> {
+export function* copyStore(
+  store: ChannelStore,
+  includes = (_: SlotState): boolean => true,
+  idsMax = Number.POSITIVE_INFINITY,
+): Generator<Uint8Array> {
   const pieces = new Pieces();
-  const copy = new Peer('' as NodeId);
+  const ids = { left: idsMax };
   pieces.addNotes(store.closed.notes);
+  for (const slot of store.slots) if (includes(slot)) yield* copyWholeSlot(store, slot, includes, pieces, ids);
+  if (pieces.length > 0) yield pieces.take();
+}
+
+/** Leaves less than a step in `pieces`. */
+function* copyWholeSlot(
+  store: ChannelStore,
+  slot: SlotState,
+  includes: (slot: SlotState) => boolean,
+  pieces: Pieces,
+  ids: IdBudget,
+): Generator<Uint8Array> {
+  const copy = new Peer('' as NodeId);
   try {
-    for (const slot of store.slots) {
-      // a slot that is being filled gets its values before its logs, and will not get them again
-      const hasOnlyValues = includes(slot) && slot.logsToSend(copy).length === 0;
-      for (const { bytes } of hasOnlyValues ? store.keys.keptIn(slot.number) : []) {
-        pieces.addBytes(bytes, 0, bytes.length);
-        if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
-      }
-      while (includes(slot) && slot.logsToSend(copy).length > 0) {
-        copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces);
-        if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
-      }
+    // a slot that is being filled gets its values before its logs, and will not get them again
+    for (const { bytes } of slot.logsToSend(copy).length === 0 ? store.keys.keptIn(slot.number) : []) {
+      pieces.addBytes(bytes, 0, bytes.length);
+      if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
     }
-    if (pieces.length > 0) yield pieces.take();
+    while (includes(slot) && slot.logsToSend(copy).length > 0) {
+      copySlot(store, slot, copy, COPY_STEP_BYTES - pieces.length, pieces, ids);
+      if (pieces.length >= COPY_STEP_BYTES) yield pieces.take();
+    }
   } finally {
     const gone = new Set([copy]);
-    for (const log of store.logs()) log.removePeers(gone);
+    for (const log of slot.logs) log.removePeers(gone);
   }
 }
 
@@ -71,6 +90,7 @@ export function copySlot(
   peer: Peer,
   budget: number,
   pieces: Pieces,
+  ids: IdBudget = { left: Number.POSITIVE_INFINITY },
 ): ReadonlySet<ReplicaProgress> {
   const lagging = slot.logsToSend(peer);
   if (lagging.length === 0) return new Set();
@@ -87,7 +107,11 @@ export function copySlot(
     const needsCensus = isFirstPush ? slot.hasPurged : hasHoles && lagging.some((ofLog) => ofLog.needsCensus);
     if (needsCensus) writeCensus(store, slot, isFirstPush, pieces);
     if (needsCensus) for (const ofLog of lagging) ofLog.onCensusSent();
-    if (hasHoles) pieces.addIds(slot.number, slot.lastStamp, store.deduplicator.removedIdsOf(slot.number, 2 * numbers));
+    if (hasHoles && ids.left > 0) {
+      const hashes = store.deduplicator.removedIdsOf(slot.number, Math.min(2 * numbers, ids.left));
+      ids.left -= hashes.length;
+      pieces.addIds(slot.number, slot.lastStamp, hashes);
+    }
   }
   let evicted = isFirstPush || hasHoles ? store.evictedNames.partOf(slot.number) : undefined;
   for (const { progress, entries, upto } of runs) {

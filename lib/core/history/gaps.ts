@@ -17,6 +17,8 @@ export interface GapEvidence {
   readonly hasFirstMessage?: boolean;
   /** All nodes that held the slot were lost at some time, and its history perhaps with them. */
   readonly mayHaveLostHistory?: boolean;
+  /** A damaged journal may have lost messages that the reader wants. */
+  readonly wasDamaged?: boolean;
   /** Why the reader's next entry does not directly follow its last one. */
   readonly interruption?: GapReason | null;
 }
@@ -25,6 +27,7 @@ export interface GapEvidence {
 export function gapReasonOf(evidence: GapEvidence): GapReason | null {
   const { unavailable, removed, hasNothing, hasFirstMessage } = evidence;
   if (unavailable) return unavailable;
+  if (evidence.wasDamaged) return 'lost';
   // what is missing from the logs before a channel's first message belonged to other channels
   if (removed && !(hasNothing && hasFirstMessage)) return removed;
   if (evidence.wasEvicted && !hasFirstMessage) return 'size';

@@ -27,6 +27,7 @@ import type { Channel } from '../channel/channel.js';
 import type { ChannelPart } from '../channel/channel-part.js';
 import type { Channels } from '../channel/channels.js';
 import type { Copies } from '../channel/copies.js';
+import { lostUpTo } from '../channel/damage.js';
 import { newestEdit, withNewestEdit } from '../channel/edits.js';
 import type { ChannelStore } from '../channel/store.js';
 import type { ClusterClock } from '../clock.js';
@@ -44,6 +45,9 @@ const SKIPPED_ENTRIES_MAX = 2_048;
 
 /** After the gap for an evicted channel, a position that would be empty names this log instead, or it would bring the gap again. */
 const EVICTED_LOG = lostName('evicted_' as LogId);
+
+/** A position names this log once its reader has had the gap for a damaged journal, with the second of the loss as its number. */
+const DAMAGED_LOG = lostName('damaged_' as LogId);
 
 export class LocalReads {
   readonly #channels: Pick<Channels, 'isReadable' | 'lease'>;
@@ -98,7 +102,7 @@ export class LocalReads {
   latest(name: string, limit: number, before?: Position): ReadResult {
     if (!this.#channels.isReadable(name)) return UNREADABLE;
     const channel = this.#store.channel(name);
-    const position = this.head(name);
+    const position = new Map(this.head(name));
     let entries: Entry[] = [];
     let start = 0;
     if (channel !== undefined) {
@@ -110,7 +114,9 @@ export class LocalReads {
       entries = reading.entries.filter(({ replaces, repeats }) => (replaces ?? repeats) === undefined);
     }
     const wantsBeginning = start === 0 && entries.length < limit;
-    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted: wantsBeginning && this.#wasEvicted(name) });
+    const wasEvicted = wantsBeginning && this.#wasEvicted(name);
+    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, channel && this.#positionBefore(channel, start));
+    const gap = this.#gapAt(name, position, { wantsBeginning, wasEvicted, wasDamaged });
     return { gap, entries, position, complete: true, notYet: null };
   }
 
@@ -118,8 +124,9 @@ export class LocalReads {
   state(name: string, after: string): ReadResult {
     const page = this.#channels.isReadable(name) ? statePage(this.#store, name, after) : null;
     if (page === null) return UNREADABLE;
-    const position = this.head(name);
-    return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true }), position, notYet: null };
+    const position = new Map(this.head(name));
+    const wasDamaged = this.#skipDamage(this.#slotOf(name), position, EMPTY_POSITION);
+    return { ...page, gap: this.#gapAt(name, position, { wantsBeginning: true, wasDamaged }), position, notYet: null };
   }
 
   /** Reads what follows `after`. For `now` and `last-50` it returns only the position from which the reader reads on. */
@@ -139,10 +146,12 @@ export class LocalReads {
     const wasEvicted = (mayMissKeys || this.#wasEvicted(name)) && this.#skipEvicted(channel, slot, position);
     const [hasNothing, wantsBeginning] = [from.size === 0, after === 'start'];
     const evidence = { unavailable, removed, wasEvicted, hasNothing, wantsBeginning };
+    const wasDamaged = this.#skipDamage(slot, position);
     const reading = channel && new Reading(this.#store, channel, position, isEdited);
     const added = reading?.addFrom(this.#startAfter(channel!, position), limit);
     const gap = this.#gapAt(name, added?.afterGap ?? position, {
       ...evidence,
+      wasDamaged,
       interruption: added?.interruption ?? null,
     });
     // after a gap the reader loads the state, which would lack what is still being searched for, and no later gap would tell it
@@ -155,7 +164,10 @@ export class LocalReads {
   #readStart(name: string, after: StartWord, waitedMs: number, now: number): ReadResult {
     const channel = this.#store.channel(name);
     const position = new Map(channel && this.#startPosition(channel, after, waitedMs, now));
-    if (after === 'now') return { gap: null, entries: [], position, complete: true, notYet: null };
+    if (after === 'now') {
+      this.#skipDamage(this.#slotOf(name), position);
+      return { gap: null, entries: [], position, complete: true, notYet: null };
+    }
     const wantsBeginning = position.size === 0;
     const wasEvicted = (channel?.messages ?? 0) < countOfLast(after) && this.#wasEvicted(name);
     if (wasEvicted) this.#skipEvicted(channel, this.#slotOf(name), position);
@@ -231,6 +243,20 @@ export class LocalReads {
     }
     if (position.size === 0) position.set(EVICTED_LOG, 1);
     return position.size > size;
+  }
+
+  /**
+   * Whether a reader that continues `from` there may miss entries that a damaged journal has lost (../channel/damage.ts). If so,
+   * `position` is changed so that it does not bring the same gap again.
+   */
+  #skipDamage(slot: Slot, position: Map<LogId, number>, from: Position = position): boolean {
+    const lost = lostUpTo(this.#store);
+    const second = Math.ceil(lost / STAMPS_PER_MS / 1_000);
+    if (second <= (from.get(DAMAGED_LOG) ?? 0)) return false;
+    const logs = [...from.keys()].flatMap((id) => this.#store.log(slot, id) ?? []);
+    if (logs.some(({ firstStamp, lastStamp }) => lastStamp > 0 && firstStamp > lost)) return false;
+    position.set(DAMAGED_LOG, second);
+    return true;
   }
 
   // where a read begins

@@ -7,6 +7,7 @@ import type { NodeId } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
 import type { Note } from '../../wire/push.js';
 import type { Channels } from '../channel/channels.js';
+import { lostUpTo } from '../channel/damage.js';
 import { hashText } from '../membership/hash.js';
 import type { Membership } from '../membership/membership.js';
 import type { PatternRequests } from './requests.js';
@@ -51,7 +52,7 @@ export class PatternNotes {
   }
 
   get missedUpTo(): number {
-    return this.#stamps.get(MISSED) ?? 0;
+    return Math.max(this.#stamps.get(MISSED) ?? 0, lostUpTo(this.#parts.channels.store));
   }
 
   /** This node is about to close a stamp for a reader. */

@@ -1,6 +1,7 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
 import type { Counter, Gauge, Registry } from 'prom-client';
 import type { ChannelStats } from '../../core/api.js';
+import { DISK_BUDGET_FACTOR } from '../../core/channel/compaction.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
 import type { NodeContext } from '../node-context.js';
 import type { SourceStatus } from '../sources/status.js';
@@ -145,7 +146,12 @@ export class Metrics {
       FROM_CHANNELS.filter(([name]) => !counters.has(name)).map(([name, help]) => [name, gauge(name, help)]),
     );
     const diskBytes = gauge('halod_disk_bytes', 'Size of the history files on disk');
-    const diskSync = gauge('halod_disk_sync_seconds', 'Duration of the last fsync');
+    const diskBudget = gauge('halod_disk_budget_bytes', 'The most that the history files may take; 0 without --data');
+    const diskFree = gauge('halod_disk_free_bytes', 'Free space on the disk of --data; NaN if it is not known');
+    const diskSync = gauge(
+      'halod_disk_sync_seconds',
+      'Duration of the last fsync, or of one that has taken longer by now',
+    );
     const sockets = gauge(
       'halod_sockets',
       'TCP connections on the port, including those of other nodes and of HTTP requests',
@@ -167,7 +173,7 @@ export class Metrics {
     this.#addSettings(registry, Gauge);
     this.#collectGroups = addGroupMetrics(this.#context, registry, Counter, Gauge);
     this.#collect = () => {
-      const { core, stats } = this.#context;
+      const { core, stats, options } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time
       for (const counter of counters.values()) counter.reset();
       for (const [name, , from, labels] of COUNTERS) counters.get(name)!.inc(labels ?? {}, stats[from]);
@@ -178,6 +184,8 @@ export class Metrics {
       }
       counters.get('halod_gaps_total')!.inc(stats.patternGaps);
       diskBytes.set(stats.diskBytes);
+      diskBudget.set(options.data === '' ? 0 : options.historyMemory * DISK_BUDGET_FACTOR);
+      diskFree.set(stats.diskFreeBytes);
       diskSync.set(stats.diskSyncMs / 1_000);
       sockets.set(stats.sockets);
       connections.set({ transport: 'websocket' }, stats.webSockets);

@@ -1,23 +1,24 @@
 /**
- * The files of `--data`. History is in `history-000012.log` and so on: from time to time the node copies all current history
- * to a file with the next number, and then deletes the files with lower numbers. Other files are replaced atomically.
- * A file that could not be read completely is never deleted or replaced, but set aside.
+ * The files of `--data`. History is in `history-000012.log` and so on (journal-files.ts). Other files are replaced atomically.
+ * A file with unreadable bytes is never deleted or replaced, but set aside.
  */
-import { existsSync, lstatSync, readdirSync } from 'node:fs';
-import { mkdir, open, readFile, rename } from 'node:fs/promises';
+import { closeSync, existsSync, fsyncSync, lstatSync, openSync, readdirSync } from 'node:fs';
+import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readHeader } from './records.js';
 
-export interface JournalFile {
+export interface NumberedFile {
   readonly number: number;
   readonly path: string;
 }
 
 const NAME = /^history-(\d{6,15})\.log$/;
+/** Snapshots, restored backups and the files of `writeAtomically` have such names until they are whole. */
+const UNFINISHED = /^(history-\d+\.log|.+\.\d+)\.new$/;
 
 /** The history files, oldest first. @throws Error if the directory cannot be read */
-export function journalFilesIn(directory: string): JournalFile[] {
-  const found: JournalFile[] = [];
+export function journalFilesIn(directory: string): NumberedFile[] {
+  const found: NumberedFile[] = [];
   for (const name of readdirSync(directory)) {
     const match = NAME.exec(name);
     if (match) found.push({ number: Number(match[1]), path: join(directory, name) });
@@ -25,7 +26,7 @@ export function journalFilesIn(directory: string): JournalFile[] {
   return found.sort((a, b) => a.number - b.number);
 }
 
-export function journalFile(directory: string, number: number): JournalFile {
+export function journalFile(directory: string, number: number): NumberedFile {
   return { number, path: join(directory, `history-${String(number).padStart(6, '0')}.log`) };
 }
 
@@ -80,6 +81,21 @@ export async function syncToDisk(path: string): Promise<void> {
   }
 }
 
+/** Windows cannot sync a directory. */
+export async function syncDirectory(directory: string): Promise<void> {
+  if (process.platform !== 'win32') await syncToDisk(directory);
+}
+
+export function syncDirectoryNow(directory: string): void {
+  if (process.platform === 'win32') return;
+  const fd = openSync(directory, 'r');
+  try {
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
+  }
+}
+
 /** After a crash the file has either the old or the new content, and the new one once this has resolved. */
 export async function writeAtomically(file: string, content: string | Uint8Array, mode: number): Promise<void> {
   await mkdir(dirname(file), { recursive: true });
@@ -88,10 +104,18 @@ export async function writeAtomically(file: string, content: string | Uint8Array
   try {
     await handle.writeFile(content);
     await handle.sync();
+  } catch (error) {
+    await rm(temporaryFile, { force: true });
+    throw error;
   } finally {
     await handle.close();
   }
   await rename(temporaryFile, file);
-  // Windows cannot sync a directory
-  if (process.platform !== 'win32') await syncToDisk(dirname(file));
+  await syncDirectory(dirname(file));
+}
+
+/** Deletes what processes have left that ended while they wrote. The directory must be locked. */
+export async function removeUnfinished(directory: string): Promise<void> {
+  for (const name of await readdir(directory))
+    if (UNFINISHED.test(name)) await rm(join(directory, name), { force: true });
 }

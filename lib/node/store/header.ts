@@ -2,6 +2,7 @@
  * The first record of a history file or a backup: JSON that says whose history follows, and in which format. That
  * format also applies to the other files in its directory. CONTRIBUTING.md lists the formats.
  */
+import type { JournalFileKind } from '../../core/channel/journal-layout.js';
 import { VERSION } from '../version.js';
 
 /** The format that this release writes. It is independent of the versions of the protocol between nodes. */
@@ -13,7 +14,12 @@ export interface JournalScope {
   readonly slots: number;
 }
 
+/** What a file is in a node's journal. `after`: the number of the file before it, and how many bytes of that are on the disk. */
+export type FileRole = JournalFileKind & { readonly after?: readonly [number: number, bytes: number] };
+
 export interface Header extends JournalScope {
+  /** Absent in backups, and before format 5. */
+  readonly role?: FileRole;
   /** The format of the records. Null in files of releases up to 1.0.0-rc.1, where only each record tells whether it is 1 or 2. */
   readonly records: number | null;
 }
@@ -32,9 +38,9 @@ export class NewerFormatError extends Error {
 }
 
 /** Releases up to 1.0.0-rc.1 read only `format`, and wrote 1 there for formats 1 and 2. Later ones read `records` too. */
-export function headerOf({ cluster, slots }: JournalScope): Buffer {
+export function headerOf({ cluster, slots }: JournalScope, more: Pick<Header, 'role'> = {}): Buffer {
   const versions = { format: FORMAT, records: FORMAT, release: VERSION };
-  return Buffer.from(JSON.stringify({ halod: 'history', ...versions, cluster, slots }));
+  return Buffer.from(JSON.stringify({ halod: 'history', ...versions, cluster, slots, ...more }));
 }
 
 /** Null if the record is not a header. `source` names the file in the error. @throws NewerFormatError */
@@ -46,9 +52,9 @@ export function parseHeader(record: Uint8Array, source: string): Header | null {
     return null;
   }
   if (fields?.['halod'] !== 'history') return null;
-  const { format = null, records = null, release, cluster, slots } = fields;
+  const { format = null, records = null, release, cluster, slots, role } = fields;
   for (const version of [records ?? format, format])
     if (typeof version !== 'number' || version < 1 || version > FORMAT)
       throw new NewerFormatError(source, version, release);
-  return { cluster, slots, records } as Header;
+  return { cluster, slots, records, role } as Header;
 }

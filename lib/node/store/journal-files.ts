@@ -1,31 +1,27 @@
 /**
- * Writes the journal of the core, which contains history, to files. When `append` returns, the operating system has the
- * record, so it survives a crash of the process. Within a second it is on the disk itself, so a power failure can lose only
- * the last second. After a failed write nothing more is written, because records after a hole could not be read.
+ * Writes the journal of the core to the files of core/channel/journal-layout.ts. When `append` returns, the operating system has the
+ * record, so it survives a crash of the process. It is on the disk itself within a second, or after `sync`. After a failed `append`
+ * nothing more is written, because records after a hole could not be read.
  */
 
-import { close as closeFile, fdatasync, fstat, mkdirSync, openSync, statSync, writeSync } from 'node:fs';
-import { stat, unlink } from 'node:fs/promises';
-import { promisify } from 'node:util';
-import { OptionError } from '../../config/options.js';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { unlink } from 'node:fs/promises';
+import { type NodeOptions, OptionError } from '../../config/options.js';
+import { DISK_BUDGET_FACTOR } from '../../core/channel/compaction.js';
+import { obsoleteFiles } from '../../core/channel/journal-layout.js';
 import type { JournalPort, Restored } from '../../core/channel/ports.js';
 import { JournalError } from '../../core/errors.js';
 import type { Core } from '../../core/node.js';
 import { LIMITS } from '../../wire/limits.js';
-import type { Stats } from '../stats.js';
-import { checkFormat, type JournalFile, journalFile, journalFilesIn, setAside, syncToDisk } from './directory.js';
-import { headerOf, type JournalScope } from './header.js';
-import { Format1Converter } from './legacy.js';
+import { checkFormat, journalFile, removeUnfinished, setAside, syncDirectory, syncToDisk } from './directory.js';
+import { type DiskStats, DiskWatch } from './disk-watch.js';
+import { type FileRole, headerOf, type JournalScope } from './header.js';
+import { findFiles, JournalReader, type StoredFile } from './journal-reader.js';
 import { type DirectoryLock, lockDirectory } from './lock.js';
-import { type Damage, frameOf, readHeader, recordsOf } from './records.js';
+import { OpenFile } from './open-file.js';
+import { SnapshotFile } from './snapshot-file.js';
 
 const SYNC_INTERVAL_MS = 1_000;
-
-const DAMAGE_TEXTS: Readonly<Record<Damage['kind'], string>> = {
-  torn: 'ends within a record that begins',
-  damaged: 'is unreadable from the record that begins',
-  invalid: 'has an invalid record',
-};
 
 /** Writing has failed. */
 export class HistoryError extends JournalError {
@@ -44,59 +40,59 @@ export interface JournalFilesEvents {
    * it might confirm messages that are not stored.
    */
   onFailure(error: HistoryError): void;
+  /** An fsync that the core has asked for has finished. */
+  onSynced(): void;
 }
 
-type JournalFilesStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs'>;
-
-interface OpenFile extends JournalFile {
-  readonly fd: number;
-  /** Something was written since the last fsync. */
-  needsSync: boolean;
-  /** Its directory entry may not be on the disk yet. */
-  isNew: boolean;
-}
+export type JournalOptions = JournalScope & Pick<NodeOptions, 'historyMemory' | 'fsync'>;
 
 export class JournalFiles implements JournalPort {
   readonly #directory: string;
   readonly #scope: JournalScope;
   readonly #events: JournalFilesEvents;
-  readonly #stats: JournalFilesStats;
+  readonly #stats: DiskStats;
   readonly #lock: DirectoryLock;
+  readonly #watch: DiskWatch;
   readonly #timer: NodeJS.Timeout;
+  readonly #firstNumber: number;
+  /** The files that this process found at its start, or has written. A file that is copied in later is left for the next start. */
+  #files: StoredFile[];
   #lastNumber: number;
-  #currentFile: OpenFile | null = null;
+  /** Files that could not be read whole. They are set aside instead of deleted. */
+  #unreadable = new Set<string>();
+  /** The log file that `append` writes to; null until the next record. */
+  #log: { readonly file: OpenFile; readonly stored: StoredFile } | null = null;
+  /** That one, and earlier ones that are not on the disk yet, by their numbers. */
+  readonly #openLogs = new Map<number, OpenFile>();
+  #snapshot: SnapshotFile | null = null;
+  #appended = 0;
+  #synced = 0;
+  /** The highest `appended` for which the core waits. */
+  #awaited = 0;
+  #syncing: Promise<void> | null = null;
+  /** The saving of snapshots and the deletion of files that are under way. */
+  readonly #jobs = new Set<Promise<void>>();
   #failure: HistoryError | null = null;
-  /** Background jobs, which run one after the other. */
-  #jobs: Promise<void> = Promise.resolve();
-  /** Number of damaged places found when the files were last read. */
-  #damagedPlaces = 0;
-  /** Files that could not be read whole. When history has been copied to a new file, they are set aside instead of deleted. */
-  readonly #damagedFiles = new Set<string>();
-  /**
-   * The files that this process found at its start, or has written. A file that is copied in later is left for the next start.
-   */
-  readonly #knownFiles: Set<string>;
 
   /** @throws OptionError if the directory is not accessible, in use, or belongs to another cluster or a later release */
   static async open(
     directory: string,
-    scope: JournalScope,
+    options: JournalOptions,
     events: JournalFilesEvents,
-    stats: JournalFilesStats,
+    stats: DiskStats,
   ): Promise<JournalFiles> {
     let lock: DirectoryLock | null = null;
     try {
       checkFormat(directory);
       mkdirSync(directory, { recursive: true });
       lock = await lockDirectory(directory);
-      const files = journalFilesIn(directory);
-      for (const { path } of files) {
-        const why = mismatchOf(path, scope);
-        if (why !== '')
-          throw new Error(`${path} ${why}; use another directory, or move the history-*.log files out of this one`);
-        stats.diskBytes += statSync(path).size;
-      }
-      return new JournalFiles(directory, scope, events, stats, lock, files);
+      const files = findFiles(directory, options);
+      await removeUnfinished(directory);
+      // a process that was killed has left its last records to the operating system
+      if (options.fsync === 'always') await Promise.all(files.map(({ path }) => syncToDisk(path)));
+      const journal = new JournalFiles(directory, options, events, stats, lock, files);
+      await journal.#watch.check();
+      return journal;
     } catch (error) {
       await lock?.release();
       throw new OptionError('--data', `--data: ${(error as Error).message}`);
@@ -105,108 +101,147 @@ export class JournalFiles implements JournalPort {
 
   private constructor(
     directory: string,
-    scope: JournalScope,
+    options: JournalOptions,
     events: JournalFilesEvents,
-    stats: JournalFilesStats,
+    stats: DiskStats,
     lock: DirectoryLock,
-    files: readonly JournalFile[],
+    files: StoredFile[],
   ) {
     this.#directory = directory;
-    this.#scope = scope;
+    this.#scope = options;
     this.#events = events;
     this.#stats = stats;
     this.#lock = lock;
+    this.#files = files;
     this.#lastNumber = files.at(-1)?.number ?? 0;
-    this.#knownFiles = new Set(files.map(({ path }) => path));
-    this.#timer = setInterval(() => this.#syncIfNeeded(), SYNC_INTERVAL_MS);
-    this.#timer.unref();
+    this.#firstNumber = this.#lastNumber + 1;
+    for (const { bytes } of files) stats.diskBytes += bytes;
+    const budget = options.historyMemory * DISK_BUDGET_FACTOR;
+    this.#watch = new DiskWatch(directory, budget, stats, (text) => events.onWarning(text, true));
+    this.#timer = setInterval(() => {
+      void this.#watch.check();
+      this.#startSync();
+    }, SYNC_INTERVAL_MS).unref();
   }
 
-  /** All records, the oldest file first. Warns about a damaged record, and skips the rest of its file. */
-  *records(): Generator<Uint8Array> {
-    this.#damagedPlaces = 0;
-    const converter = new Format1Converter();
-    for (const { path } of journalFilesIn(this.#directory))
-      yield* recordsOf(path, (damage) => this.#onDamage(damage), converter);
+  get files(): readonly StoredFile[] {
+    return this.#files;
+  }
+
+  get lastNumber(): number {
+    return this.#lastNumber;
+  }
+
+  get freeBytes(): number {
+    return this.#watch.freeBytes;
   }
 
   /** Loads the history of the previous process into a core that is starting. */
   restore(core: Pick<Core, 'restore'>, now: number): Restored {
-    const restored = core.restore(this.records(), now);
+    // a node that starts over has had a core before
+    this.#discardSnapshot();
+    const reader = new JournalReader(this.#directory, this.#files, this.#events.onWarning);
+    const restored = core.restore(reader.records(), now, reader);
+    this.#unreadable = reader.unreadable;
     if (restored.damaged > 0) {
       // the core does not say in which files they are
-      for (const path of this.#knownFiles) this.#damagedFiles.add(path);
+      for (const { path } of this.#files) this.#unreadable.add(path);
       const kept = 'the files that were read are kept as history-*.log.damaged';
       this.#events.onWarning(`${restored.damaged} records in ${this.#directory} are not valid; ${kept}`, true);
     }
-    return { ...restored, damaged: restored.damaged + this.#damagedPlaces };
+    this.#removeObsolete();
+    if (this.#files.length === 0) this.#claimDirectory();
+    return { ...restored, damaged: restored.damaged + reader.damagedPlaces };
   }
 
-  /** @throws HistoryError */
-  append(record: Uint8Array): void {
-    const current = this.#currentFile;
-    if (current === null) throw new Error('append was called before begin');
-    if (record.length === 0) throw new Error('a record must not be empty');
-    if (record.length > LIMITS.diskRecordBytesMax)
-      throw this.#fail(current.path, `a record of ${record.length} bytes is too large`);
-    this.#write(current, record);
-  }
-
-  /** Starts a new file. The core then writes all its history to it and calls `complete`. @throws HistoryError */
-  begin(): void {
-    if (this.#failure !== null) throw this.#failure;
-    const previous = this.#currentFile;
-    if (previous !== null) this.#enqueue(() => this.#syncAndClose(previous));
-    this.#currentFile = this.#create();
-    this.#knownFiles.add(this.#currentFile.path);
-    this.#write(this.#currentFile, headerOf(this.#scope));
-  }
-
-  /** Deletes the older files, because the core has written all its history to the new one. */
-  complete(): void {
-    const current = this.#currentFile;
-    if (current === null) return;
-    this.#enqueue(async () => {
-      await this.#sync(current);
-      await this.#removeOlderThan(current);
-    });
+  /** The header of a file says to which cluster the directory belongs, and which releases can use it. */
+  #claimDirectory(): void {
+    try {
+      this.#beginLog();
+    } catch {
+      // the first record tries again
+    }
   }
 
   /** Resolves once everything is on the disk, or writing has failed. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
-    const current = this.#currentFile;
-    this.#currentFile = null;
-    if (current !== null) this.#enqueue(() => this.#syncAndClose(current));
-    await this.#jobs;
+    if (this.#snapshot?.isWriting || this.#failure !== null) this.#discardSnapshot();
+    this.#log = null;
+    // the failure may be an fsync that never ends
+    if (this.#failure === null) {
+      await this.#syncing;
+      this.#startSync();
+      await this.#syncing;
+      while (this.#jobs.size > 0) await Promise.all(this.#jobs);
+    }
+    for (const file of this.#openLogs.values()) void file.close();
+    this.#openLogs.clear();
     await this.#lock.release();
   }
 
-  // writing
+  // the log files
 
-  #create(): OpenFile {
-    for (;;) {
-      const file = journalFile(this.#directory, ++this.#lastNumber);
-      try {
-        // messages are not encrypted there, so only the node's system user may read them
-        return { ...file, fd: openSync(file.path, 'wx', 0o600), needsSync: false, isNew: true };
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw this.#fail(file.path, error);
-      }
+  /** @throws HistoryError */
+  append(record: Uint8Array): void {
+    if (this.#failure !== null) throw this.#failure;
+    if (record.length === 0) throw new Error('a record must not be empty');
+    if (record.length > LIMITS.diskRecordBytesMax) this.fail(`a record of ${record.length} bytes is too large`);
+    try {
+      const { file, stored } = this.#log ?? this.#beginLog();
+      stored.bytes += this.#count(file.write(record));
+      this.#appended++;
+    } catch (error) {
+      if (this.#snapshot === null) throw this.#fail(this.#logPath, error);
+      // the snapshot may have taken the room
+      this.#onSnapshotFailed(error);
+      this.append(record);
     }
   }
 
-  #write(file: OpenFile, record: Uint8Array): void {
-    if (this.#failure !== null) throw this.#failure;
-    const frame = frameOf(record);
-    file.needsSync = true;
+  get #logPath(): string {
+    return this.#log?.file.path ?? journalFile(this.#directory, this.#lastNumber).path;
+  }
+
+  #beginLog(): { readonly file: OpenFile; readonly stored: StoredFile } {
+    const { number, path } = this.#nextFile();
+    const file = new OpenFile(path);
     try {
-      for (let written = 0; written < frame.length; ) written += writeSync(file.fd, frame, written);
+      this.#count(file.write(this.#headerOf({ kind: 'log' })));
     } catch (error) {
-      throw this.#fail(file.path, error);
+      void file.close();
+      rmSync(path, { force: true });
+      throw error;
     }
-    this.#stats.diskWritten += frame.length;
-    this.#stats.diskBytes += frame.length;
+    this.#log = { file, stored: { kind: 'log', number, path, bytes: file.bytes } };
+    this.#files.push(this.#log.stored);
+    this.#openLogs.set(number, file);
+    return this.#log;
+  }
+
+  #nextFile(): { readonly number: number; readonly path: string } {
+    for (;;) {
+      const file = journalFile(this.#directory, ++this.#lastNumber);
+      if (!existsSync(file.path)) return file;
+    }
+  }
+
+  #headerOf(kind: FileRole): Buffer {
+    const last = this.#files.at(-1);
+    if (last === undefined) return headerOf(this.#scope, { role: kind });
+    const bytes = this.#openLogs.get(last.number)?.syncedBytes ?? last.bytes;
+    return headerOf(this.#scope, { role: { ...kind, after: [last.number, bytes] } });
+  }
+
+  #count(bytes: number): number {
+    this.#stats.diskWritten += bytes;
+    this.#stats.diskBytes += bytes;
+    return bytes;
+  }
+
+  /** @throws HistoryError */
+  fail(why: string): never {
+    throw this.#fail(this.#logPath, why);
   }
 
   #fail(path: string, why: unknown): HistoryError {
@@ -217,80 +252,140 @@ export class JournalFiles implements JournalPort {
     return this.#failure;
   }
 
-  // in the background
+  // fsync
 
-  #enqueue(job: () => Promise<void>): void {
-    this.#jobs = this.#jobs.then(job).catch((error: unknown) => {
-      if (!(error instanceof HistoryError)) throw error;
+  get appended(): number {
+    return this.#appended;
+  }
+
+  get synced(): number {
+    return this.#synced;
+  }
+
+  sync(): void {
+    this.#awaited = this.#appended;
+    this.#startSync();
+  }
+
+  #startSync(): void {
+    if (this.#syncing !== null || this.#failure !== null || this.#synced === this.#appended) return;
+    const appended = this.#appended;
+    this.#syncing = this.#watch.timeSync(this.#syncLogs()).then(
+      () => {
+        const wasAwaited = this.#awaited > this.#synced;
+        this.#synced = appended;
+        this.#syncing = null;
+        if (this.#awaited > appended) this.#startSync();
+        if (wasAwaited) this.#events.onSynced();
+      },
+      (error: unknown) => void this.#fail(this.#logPath, error),
+    );
+  }
+
+  async #syncLogs(): Promise<void> {
+    for (const [number, file] of [...this.#openLogs]) {
+      const isNew = file.syncedBytes === 0;
+      await file.sync();
+      if (isNew) await syncDirectory(this.#directory);
+      if (file !== this.#log?.file && file.syncedBytes === file.bytes) this.#closeLog(number);
+    }
+  }
+
+  #closeLog(number: number): void {
+    void this.#openLogs.get(number)?.close();
+    this.#openLogs.delete(number);
+  }
+
+  // snapshots
+
+  get isSavingSnapshot(): boolean {
+    return this.#snapshot?.isWriting === false;
+  }
+
+  beginSnapshot(shard: number): boolean {
+    this.#log = null;
+    return this.#attempt(() => {
+      const { number, path } = this.#nextFile();
+      this.#snapshot = new SnapshotFile(path, number, shard);
+      this.#count(this.#snapshot.write(this.#headerOf({ kind: 'snapshot', shard })));
     });
   }
 
-  #syncIfNeeded(): void {
-    const current = this.#currentFile;
-    if (current?.needsSync) this.#enqueue(() => this.#sync(current));
+  addToSnapshot(record: Uint8Array): boolean {
+    const snapshot = this.#snapshot;
+    return snapshot !== null && this.#attempt(() => this.#count(snapshot.write(record)));
   }
 
-  async #sync(file: OpenFile): Promise<void> {
-    // never sync again after a failed fsync, because the next one may succeed although data was lost
-    if (this.#failure !== null || !file.needsSync) return;
-    const startedAt = performance.now();
-    file.needsSync = false;
+  endSnapshot(): boolean {
+    const snapshot = this.#snapshot;
+    if (snapshot === null || !this.#attempt(() => this.#count(snapshot.end()))) return false;
+    // `saveSnapshotNow` or a failure may come first
+    const ifCurrent = (act: (error?: unknown) => void) => (error?: unknown) =>
+      snapshot === this.#snapshot ? act(error) : undefined;
+    const saving = this.#watch.timeSync(snapshot.save(this.#directory));
+    this.#track(
+      saving.then(
+        ifCurrent(() => this.#onSaved(snapshot)),
+        ifCurrent((error) => this.#onSnapshotFailed(error)),
+      ),
+    );
+    return true;
+  }
+
+  saveSnapshotNow(): void {
+    const snapshot = this.#snapshot;
+    if (snapshot !== null && this.#attempt(() => snapshot.saveNow(this.#directory))) this.#onSaved(snapshot);
+  }
+
+  #attempt(step: () => void): boolean {
+    if (this.#failure !== null) return false;
     try {
-      await promisify(fdatasync)(file.fd);
-      if (file.isNew) await syncToDisk(this.#directory);
-      file.isNew = false;
-      if ((await promisify(fstat)(file.fd)).nlink === 0)
-        throw new Error('the file was removed; is another process using this directory?');
+      step();
+      return true;
     } catch (error) {
-      throw this.#fail(file.path, error);
-    }
-    this.#stats.diskSyncMs = performance.now() - startedAt;
-  }
-
-  async #syncAndClose(file: OpenFile): Promise<void> {
-    try {
-      await this.#sync(file);
-    } finally {
-      await promisify(closeFile)(file.fd).catch(() => undefined);
+      this.#onSnapshotFailed(error);
+      return false;
     }
   }
 
-  async #removeOlderThan({ number }: JournalFile): Promise<void> {
-    if (this.#failure !== null) return;
+  #onSnapshotFailed(error: unknown): void {
+    this.#discardSnapshot();
+    const text = `could not compact the history in ${this.#directory}, so it grows: ${(error as Error).message}`;
+    this.#events.onWarning(text, false);
+  }
+
+  #discardSnapshot(): void {
+    this.#stats.diskBytes -= this.#snapshot?.bytes ?? 0;
+    this.#snapshot?.discard();
+    this.#snapshot = null;
+  }
+
+  #onSaved({ number, shard, path, bytes }: SnapshotFile): void {
+    this.#snapshot = null;
+    this.#files = [...this.#files, { kind: 'snapshot' as const, shard, number, path, bytes }];
+    this.#files.sort((a, b) => a.number - b.number);
+    this.#removeObsolete();
+  }
+
+  #removeObsolete(): void {
+    const obsolete = obsoleteFiles(this.#files, this.#firstNumber);
+    this.#files = this.#files.filter((file) => !obsolete.includes(file));
+    for (const file of obsolete) this.#track(this.#remove(file));
+  }
+
+  async #remove({ number, path, bytes }: StoredFile): Promise<void> {
+    this.#closeLog(number);
     try {
-      const older = journalFilesIn(this.#directory).filter(
-        (file) => file.number < number && this.#knownFiles.has(file.path),
-      );
-      for (const { path } of older) {
-        const { size } = await stat(path);
-        if (this.#damagedFiles.delete(path)) await setAside(path);
-        else await unlink(path);
-        this.#knownFiles.delete(path);
-        this.#stats.diskBytes -= size;
-      }
+      await (this.#unreadable.delete(path) ? setAside(path) : unlink(path));
     } catch (error) {
-      this.#events.onWarning(`could not delete old history: ${(error as Error).message}`, false);
+      const { code, message } = error as NodeJS.ErrnoException;
+      if (code !== 'ENOENT') return this.#events.onWarning(`could not delete old history: ${message}`, false);
     }
+    this.#stats.diskBytes -= bytes;
   }
 
-  // reading
-
-  #onDamage({ path, offset, skippedBytes, kind }: Damage): void {
-    this.#damagedPlaces++;
-    this.#damagedFiles.add(path);
-    const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
-    this.#events.onWarning(text, kind !== 'torn');
+  #track(job: Promise<void>): void {
+    this.#jobs.add(job);
+    void job.then(() => this.#jobs.delete(job));
   }
-}
-
-/** Why the history in a file cannot be used by this node; '' if it can. */
-function mismatchOf(path: string, scope: JournalScope): string {
-  const found = readHeader(path);
-  // a file without a readable header is reported when it is read
-  if (found === null) return '';
-  if (found.cluster !== scope.cluster)
-    return `belongs to the cluster ${JSON.stringify(found.cluster)}, and this node to ${JSON.stringify(scope.cluster)}`;
-  if (found.slots !== scope.slots)
-    return `was written with --slots ${found.slots}, and this node has --slots ${scope.slots}`;
-  return '';
 }

@@ -24,7 +24,7 @@ import { fakeSignature, idOfKey, idOfNumber, keyOfNumber, verifyFakeSignature } 
 import { SCALING_DEFAULTS } from '../scaling-defaults.js';
 import type { DownReason, ProcessPorts, Program } from '../world-hosts.js';
 import { type CallMessage, HttpCalls } from './calls.js';
-import { journalFilesOn, journalOn } from './disk.js';
+import { journalOn } from './disk.js';
 import { Inspection, isListed, type Removal } from './inspection.js';
 
 /** A message between a client and a node on connection `conn` of the client. */
@@ -130,7 +130,7 @@ export class DeliveryNodeProgram implements Program {
   }
 
   start(now: number): void {
-    const records = this.#options.journal ? journalFilesOn(this.#ports).flat() : [];
+    const records = this.#options.journal ? journalOn(this.#ports).records() : [];
     if (records.length === 0) return this.#serve(now);
     this.core.restore(records, now);
     this.#deferredInputs = [];

@@ -1,7 +1,10 @@
 /** Runs one scenario with whole nodes and real clients, records what users see, and has the model judge it. */
+
 import { ruleOf } from '../../../lib/core/channel/options.js';
 import { TIMINGS } from '../../../lib/core/membership/options.js';
 import type { Core } from '../../../lib/core/node.js';
+import { importOf } from '../../channel/memory-journal.js';
+import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
 import { Callers } from '../model/callers.js';
@@ -235,7 +238,7 @@ class JudgeRun {
   #restore(): void {
     const records = this.#cores.flatMap((core) => [...core.channels.backup()]);
     for (const host of this.#members) this.#stop(host, 'kill', 200);
-    for (const host of this.#members) this.#world.hosts[host]!.disk.set('journal', host === 0 ? [records] : []);
+    for (const host of this.#members) this.#world.hosts[host]!.disk.set('journal', host === 0 ? importOf(records) : []);
   }
 
   get #cores(): Core[] {
@@ -338,9 +341,9 @@ class JudgeRun {
     for (const host of this.#members) {
       new NodeDoor(this.#world, host).call((core) => {
         const by = `node ${host}`;
-        const files = (this.#world.hosts[host]!.disk.get('journal') ?? []) as Uint8Array[][];
+        const files = journalFilesOn(this.#world.hosts[host]!);
         this.#callers.addRead({ kind: 'backup', by, calledAt, texts: textsOf(core.channels.backup()) });
-        this.#callers.addRead({ kind: 'disk', by, calledAt, texts: textsOf(files.flat()) });
+        this.#callers.addRead({ kind: 'disk', by, calledAt, texts: textsOf(files.flatMap(({ records }) => records)) });
         this.#callers.history.memory.push({ node: by, at: this.#time, bytes: core.cluster().historyBytes });
       });
     }

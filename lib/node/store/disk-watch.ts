@@ -1,0 +1,88 @@
+/** Measures the free space and the duration of fsync, and warns before either stops the node. */
+import { statfs } from 'node:fs/promises';
+import { MiB } from '../../config/kinds.js';
+import type { Stats } from '../stats.js';
+
+const SLOW_SYNC_MS = 2_000;
+/** A warning is repeated after this time. */
+const REPEAT_MS = { space: 10 * 60_000, sync: 60_000 } as const;
+
+export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' | 'diskFreeBytes'>;
+
+export class DiskWatch {
+  readonly #directory: string;
+  readonly #budget: number;
+  readonly #stats: DiskStats;
+  readonly #warn: (text: string) => void;
+  /** The free bytes and the history files together, at the last measurement. Infinity if the file system does not say. */
+  #usableBytes = Number.POSITIVE_INFINITY;
+  #isMeasuring = false;
+  /** When each of the running fsyncs began, the oldest first. */
+  readonly #syncs = new Set<{ readonly since: number }>();
+  readonly #warnAt = { space: 0, sync: 0 };
+
+  constructor(directory: string, budget: number, stats: DiskStats, warn: (text: string) => void) {
+    this.#directory = directory;
+    this.#budget = budget;
+    this.#stats = stats;
+    this.#warn = warn;
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.#usableBytes - this.#stats.diskBytes);
+  }
+
+  /** Call it about once a second. */
+  async check(): Promise<void> {
+    const [oldest] = this.#syncs;
+    if (oldest !== undefined) {
+      const ms = performance.now() - oldest.since;
+      // a running fsync counts once it has taken longer than the last one
+      this.#stats.diskSyncMs = Math.max(this.#stats.diskSyncMs, ms);
+      this.#warnIfSlow(ms, 'has not finished after');
+    }
+    if (!this.#isMeasuring) await this.#measureSpace();
+  }
+
+  async timeSync(sync: Promise<void>): Promise<void> {
+    const running = { since: performance.now() };
+    this.#syncs.add(running);
+    try {
+      await sync;
+    } finally {
+      this.#syncs.delete(running);
+    }
+    this.#stats.diskSyncMs = performance.now() - running.since;
+    this.#warnIfSlow(this.#stats.diskSyncMs, 'has taken');
+  }
+
+  #warnIfSlow(ms: number, verb: string): void {
+    if (ms < SLOW_SYNC_MS) return;
+    this.#warnOf(
+      'sync',
+      `fsync in ${this.#directory} ${verb} ${Math.floor(ms / 1_000)} s; what is written meanwhile would not survive a power failure, so check the disk`,
+    );
+  }
+
+  async #measureSpace(): Promise<void> {
+    this.#isMeasuring = true;
+    const space = await statfs(this.#directory).catch(() => null);
+    this.#isMeasuring = false;
+    if (space === null || space.blocks === 0) return;
+    const free = space.bavail * space.bsize;
+    this.#stats.diskFreeBytes = free;
+    this.#usableBytes = free + this.#stats.diskBytes;
+    if (this.#usableBytes >= this.#budget) return;
+    const [has, needs] = [Math.floor(free / MiB), Math.ceil((this.#budget - this.#stats.diskBytes) / MiB)];
+    this.#warnOf(
+      'space',
+      `the disk of ${this.#directory} has ${has} MiB free, but history may need ${needs} MiB more, and a node that cannot write stops; make room, or lower --history-memory`,
+    );
+  }
+
+  #warnOf(topic: keyof typeof REPEAT_MS, text: string): void {
+    if (performance.now() < this.#warnAt[topic]) return;
+    this.#warnAt[topic] = performance.now() + REPEAT_MS[topic];
+    this.#warn(text);
+  }
+}

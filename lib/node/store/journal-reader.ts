@@ -1,0 +1,117 @@
+/** Finds the history files of a directory, reads what still counts of them, and notices what is damaged or missing. */
+import { statSync } from 'node:fs';
+import { currentRecords, type JournalFile, newestSnapshots } from '../../core/channel/journal-layout.js';
+import { journalFile, journalFilesIn } from './directory.js';
+import type { FileRole, Header, JournalScope } from './header.js';
+import { Format1Converter } from './legacy.js';
+import { type Damage, readHeader, recordsOf } from './records.js';
+
+/** The last record of a snapshot. As a part of a push its length would be too long, so it cannot be mistaken for one. */
+export const SNAPSHOT_END = Buffer.from('end of the snapshot');
+
+/** A write that is interrupted, because the process is killed or the disk is full, ends at a multiple of this. */
+const PAGE_BYTES = 4_096;
+
+const DAMAGE_TEXTS: Readonly<Record<Damage['kind'], string>> = {
+  torn: 'ends within a record that begins',
+  damaged: 'is unreadable from the record that begins',
+  invalid: 'has an invalid record',
+};
+
+export type StoredFile = JournalFile & { readonly path: string; bytes: number; readonly after?: FileRole['after'] };
+
+/** @throws Error if a file cannot be read, or belongs to another cluster or a later release */
+export function findFiles(directory: string, scope: JournalScope): StoredFile[] {
+  return journalFilesIn(directory).map(({ number, path }) => {
+    // a file without a readable header is reported when it is read
+    const header = readHeader(path);
+    const why = header === null ? '' : mismatchOf(header, scope);
+    if (why !== '')
+      throw new Error(`${path} ${why}; use another directory, or move the history-*.log files out of this one`);
+    return { kind: 'import', ...header?.role, number, path, bytes: statSync(path).size };
+  });
+}
+
+/** Why the history in a file cannot be used by this node; '' if it can. */
+function mismatchOf(found: Header, scope: JournalScope): string {
+  if (found.cluster !== scope.cluster)
+    return `belongs to the cluster ${JSON.stringify(found.cluster)}, and this node to ${JSON.stringify(scope.cluster)}`;
+  if (found.slots !== scope.slots)
+    return `was written with --slots ${found.slots}, and this node has --slots ${scope.slots}`;
+  return '';
+}
+
+/** One pass over the files. */
+export class JournalReader {
+  /** Files with bytes that could not be read. */
+  readonly unreadable = new Set<string>();
+  readonly #directory: string;
+  readonly #files: readonly StoredFile[];
+  readonly #warn: (text: string, isAlarm: boolean) => void;
+  readonly #converter = new Format1Converter();
+  #damagedPlaces = 0;
+  #hasLostRecords = false;
+
+  constructor(directory: string, files: readonly StoredFile[], warn: (text: string, isAlarm: boolean) => void) {
+    this.#directory = directory;
+    this.#files = files;
+    this.#warn = warn;
+  }
+
+  get damagedPlaces(): number {
+    return this.#damagedPlaces;
+  }
+
+  /** Records are missing that may have been acknowledged. */
+  get hasLostRecords(): boolean {
+    return this.#hasLostRecords;
+  }
+
+  /** The oldest file first. Warns about a damaged record, and skips the rest of its file. */
+  *records(): Generator<Uint8Array> {
+    this.#checkNothingIsMissing();
+    yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
+  }
+
+  /** Each header names the file before it, so a file that was deleted or cut between two records is noticed too. */
+  #checkNothingIsMissing(): void {
+    const neededFrom = Math.min(...newestSnapshots(this.#files));
+    const sizes = new Map(this.#files.map(({ number, bytes }) => [number, bytes]));
+    for (const [number, bytes] of new Map(this.#files.flatMap(({ after }) => (after === undefined ? [] : [after])))) {
+      const size = sizes.get(number);
+      if (number < neededFrom || (size ?? 0) >= bytes) continue;
+      const { path } = journalFile(this.#directory, number);
+      // if the oldest snapshot is 0, the file that is really missing may be a snapshot, and this one was obsolete
+      const missing = `a history file is missing in ${this.#directory}, ${path} or a later one`;
+      this.#onLoss(size === undefined ? missing : `${path} has ${size} bytes, but had ${bytes}`);
+    }
+  }
+
+  *#snapshot(file: StoredFile): Generator<Uint8Array> {
+    const placesBefore = this.#damagedPlaces;
+    for (const record of this.#read(file)) {
+      if (record.length === SNAPSHOT_END.length && SNAPSHOT_END.equals(record)) return;
+      yield record;
+    }
+    if (this.#damagedPlaces === placesBefore) this.#onLoss(`${file.path} lacks its end`);
+  }
+
+  #read(file: StoredFile): Generator<Uint8Array> {
+    return recordsOf(file.path, (damage) => this.#onDamage(file, damage), this.#converter);
+  }
+
+  #onDamage(file: StoredFile, { path, offset, skippedBytes, kind }: Damage): void {
+    const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
+    const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && file.bytes % PAGE_BYTES === 0;
+    this.#damagedPlaces++;
+    this.#hasLostRecords ||= !wasInterrupted;
+    if (!wasInterrupted) this.unreadable.add(path);
+    this.#warn(text, kind !== 'torn');
+  }
+
+  #onLoss(text: string): void {
+    this.#damagedPlaces++;
+    this.#hasLostRecords = true;
+    this.#warn(text, true);
+  }
+}

@@ -1,0 +1,74 @@
+/** A history file that is being written. Its methods throw the errors of the file system. */
+import { closeSync, fdatasync, fdatasyncSync, fstatSync, ftruncateSync, openSync, writeSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { frameOf } from './records.js';
+
+export class OpenFile {
+  readonly path: string;
+  readonly #fd: number;
+  #bytes = 0;
+  #syncedBytes = 0;
+  #syncing: Promise<void> | undefined;
+  #isClosed = false;
+
+  /** The file must not exist. */
+  constructor(path: string) {
+    this.path = path;
+    // messages are not encrypted there, so only the node's system user may read them
+    this.#fd = openSync(path, 'wx', 0o600);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get syncedBytes(): number {
+    return this.#syncedBytes;
+  }
+
+  /** Returns the number of bytes. A write that fails leaves no part of the record in the file. */
+  write(record: Uint8Array): number {
+    const frame = frameOf(record);
+    try {
+      for (let written = 0; written < frame.length; )
+        written += writeSync(this.#fd, frame, written, frame.length - written, this.#bytes + written);
+    } catch (error) {
+      try {
+        ftruncateSync(this.#fd, this.#bytes);
+      } catch {
+        // the next start skips the partial record
+      }
+      throw error;
+    }
+    this.#bytes += frame.length;
+    return frame.length;
+  }
+
+  /** Only one call may run at a time. Never call it again after a failure, because it may then succeed although data was lost. */
+  async sync(): Promise<void> {
+    if (!this.#isClosed && this.#bytes > this.#syncedBytes) this.#syncing = this.#syncUpTo(this.#bytes);
+    await this.#syncing;
+  }
+
+  async #syncUpTo(bytes: number): Promise<void> {
+    await promisify(fdatasync)(this.#fd);
+    if (!this.#isClosed && fstatSync(this.#fd).nlink === 0)
+      throw new Error('the file was removed; is another process using this directory?');
+    this.#syncedBytes = bytes;
+  }
+
+  syncNow(): void {
+    fdatasyncSync(this.#fd);
+  }
+
+  /** The descriptor stays open until a running `sync` has ended. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#syncing?.catch(() => undefined);
+    try {
+      closeSync(this.#fd);
+    } catch {
+      // `sync` reports whether the data is on the disk
+    }
+  }
+}

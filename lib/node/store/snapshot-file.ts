@@ -1,0 +1,70 @@
+/** A snapshot that is being written. It gets its name only once it is whole and on the disk, so a failure leaves nothing behind. */
+import { renameSync, rmSync } from 'node:fs';
+import { syncDirectory, syncDirectoryNow } from './directory.js';
+import { SNAPSHOT_END } from './journal-reader.js';
+import { OpenFile } from './open-file.js';
+
+export class SnapshotFile {
+  readonly number: number;
+  readonly shard: number;
+  readonly path: string;
+  readonly #file: OpenFile;
+  #state: 'writing' | 'ended' | 'named' | 'discarded' = 'writing';
+
+  /** This and all methods throw the errors of the file system. */
+  constructor(path: string, number: number, shard: number) {
+    this.number = number;
+    this.shard = shard;
+    this.path = path;
+    this.#file = new OpenFile(`${path}.new`);
+  }
+
+  get bytes(): number {
+    return this.#file.bytes;
+  }
+
+  get isWriting(): boolean {
+    return this.#state === 'writing';
+  }
+
+  write(record: Uint8Array): number {
+    return this.#file.write(record);
+  }
+
+  end(): number {
+    this.#state = 'ended';
+    return this.write(SNAPSHOT_END);
+  }
+
+  async save(directory: string): Promise<void> {
+    await this.#file.sync();
+    this.#name();
+    await syncDirectory(directory);
+  }
+
+  /** It may overtake `save`. */
+  saveNow(directory: string): void {
+    if (this.#state === 'ended') this.#file.syncNow();
+    this.#name();
+    syncDirectoryNow(directory);
+  }
+
+  #name(): void {
+    if (this.#state !== 'ended') return;
+    renameSync(this.#file.path, this.path);
+    this.#state = 'named';
+    void this.#file.close();
+  }
+
+  /** Does not throw. */
+  discard(): void {
+    const isNamed = this.#state === 'named';
+    this.#state = 'discarded';
+    if (!isNamed) void this.#file.close();
+    try {
+      rmSync(isNamed ? this.path : this.#file.path, { force: true });
+    } catch {
+      // the next start deletes it, or uses it if it is whole
+    }
+  }
+}
