@@ -6,7 +6,7 @@
 import cluster from 'node:cluster';
 import { isDeepStrictEqual } from 'node:util';
 import { missingSecurity, usesTokens } from '../config/complete.js';
-import { type NodeOptions, OPTIONS } from '../config/options.js';
+import type { NodeOptions } from '../config/options.js';
 import { joinedSecrets, type OptionSources, resolveOptions } from '../config/resolve.js';
 import type { DrainProgress } from '../core/api.js';
 import type { Restored } from '../core/channel/ports.js';
@@ -19,6 +19,7 @@ import { tuneGarbageCollector } from './garbage-collector.js';
 import { onHangup } from './hangup.js';
 import { colour, countOf, escaped, note, printJson, printLine } from './output.js';
 import { reload } from './reload.js';
+import { addOneCommand, quoted } from './start-command.js';
 import { joinGroup, runWorkers } from './workers.js';
 
 /** The process exits this long after the command has ended, so that its last output is still written. */
@@ -87,11 +88,6 @@ function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionS
 
 function refusalError({ seed, code, text }: SeedRefusal): UsageError {
   return new UsageError(`${seed} refuses this node: ${text}`, code === 'secret' ? 'wrong-secret' : 'wrong-cluster');
-}
-
-/** A value as one word of a shell command. */
-function quoted(value: string): string {
-  return /^[\w@%+=:,./-]+$/.test(value) ? value : `'${escaped(value).replaceAll("'", "'\\''")}'`;
 }
 
 function stopOnSignals(node: Node, reporter: StartReporter, end: (exitCode: number) => void): void {
@@ -187,7 +183,7 @@ class StartReporter {
     );
     if (hasHistory) printLine(`  history   ${describeRestored(restored)} from ${options.data}`);
     if (options.console) printLine(`  console   ${adminUrl || url}/console`);
-    printLine(`  add one   halod start --port 0 --seed ${quoted(url.replace('http://', ''))}${sharedFlagsOf(options)}`);
+    printLine(`  add one   ${addOneCommand(options, url)}`);
     const credential =
       options.apiKey.length > 0 ? ' --api-key YOUR_KEY' : usesTokens(options) ? ' --token YOUR_TOKEN' : '';
     printLine(`  try it    halod publish room:1 '{"text":"hi"}' --node ${quoted(url)}${credential}`);
@@ -220,10 +216,4 @@ class StartReporter {
     else if (phase === 'left') note('  this node has left');
     else note(`  ${phase}: ${countOf(sessionsLeft, 'client')} to move, ${countOf(entriesLeft, 'message')} to copy`);
   }
-}
-
-/** The flags that another node needs to be accepted by this one. */
-function sharedFlagsOf(options: NodeOptions): string {
-  const changed = OPTIONS.filter((spec) => spec.clusterWide && options[spec.key] !== spec.default);
-  return changed.map(({ name, key }) => ` --${name} ${quoted(String(options[key]))}`).join('');
 }
