@@ -11,7 +11,7 @@ import { fillPayload, paddedPayload } from './payload.js';
 import type { ReadersSetup } from './readers.js';
 import { exposeToParent } from './remote.js';
 import { type RequestsSent, sendRequests } from './requests.js';
-import { percentile } from './stats.js';
+import { percentile, percentiles } from './stats.js';
 
 export interface PublisherSetup extends ReadersSetup {
   readonly payloadBytes: number;
@@ -56,6 +56,7 @@ export class LoadPublisher {
   #delivered = 0;
   #roundRobinIndex = 0;
   #mode: 'flood' | 'pace' | undefined;
+  #afterAck: ((id: number) => void) | undefined;
 
   constructor(setup: PublisherSetup, ready: () => void) {
     this.#setup = setup;
@@ -149,6 +150,30 @@ export class LoadPublisher {
     return this.#untilAnswered(0, silenceMaxMs);
   }
 
+  /** Keeps `count` messages in flight for this time: each acknowledgement sends the next. Returns when the last is answered. */
+  async keepInFlight(count: number, seconds: number, silenceMaxMs: number) {
+    const startedAt = performance.now();
+    const sentAt = new Map<number, number>();
+    const waitsMs: number[] = [];
+    const send = (): void => {
+      // what one read of the socket acknowledges is replaced with one write
+      if (this.#flushed === this.#sent) queueMicrotask(() => this.#flush());
+      sentAt.set(this.#sent, performance.now());
+      this.#send(this.#randomChannel());
+    };
+    this.#afterAck = (id) => {
+      waitsMs.push(this.#lastAckAt - sentAt.get(id)!);
+      sentAt.delete(id);
+      if (this.#lastAckAt < startedAt + seconds * 1e3) send();
+    };
+    for (let index = 0; index < count; index++) send();
+    await pause(seconds * 1e3);
+    if (!(await this.#untilAnswered(0, silenceMaxMs))) throw new Error(`${sentAt.size} publishes got no answer`);
+    this.#afterAck = undefined;
+    const [p50Ms, p99Ms] = percentiles(waitsMs, 0.5, 0.99) as [number, number];
+    return { count: waitsMs.length, perSecond: (waitsMs.length * 1e3) / (this.#lastAckAt - startedAt), p50Ms, p99Ms };
+  }
+
   /** Publishes to the first node, one message per HTTP request. */
   publishOverHttp(connections: number, seconds: number): Promise<RequestsSent> {
     const { wire, endpoints, payloadBytes: bytes } = this.#setup;
@@ -221,6 +246,7 @@ export class LoadPublisher {
     this.#lastAckAt = now;
     this.#acked++;
     this.#unacked.delete(id);
+    this.#afterAck?.(id);
   }
 
   #problem(why: string): void {

@@ -90,6 +90,18 @@ export const halodOnDisk = systemOf({
   onDisk: true,
 });
 
+export const halodSynced: ComparedSystem = {
+  ...systemOf({
+    name: 'halod-fsync',
+    title: 'halod, --fsync always',
+    guarantee: 'each message once, also when all machines lose power',
+    configuration: 'copies 3, acks 2, --data, --fsync always',
+    options: ['--fsync', 'always'],
+    onDisk: true,
+  }),
+  workloads: ['stored'],
+};
+
 export const halodEphemeral = systemOf({
   name: 'halod-ephemeral',
   title: 'halod, keep: false',

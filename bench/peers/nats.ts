@@ -17,7 +17,14 @@ interface Ports {
   readonly cluster: number;
 }
 
-function configurationOf(own: Ports, all: readonly Ports[], directory: string, hasStreams: boolean): string {
+/** Where JetStream keeps its stream. */
+interface Streams {
+  readonly storage: 'memory' | 'file';
+  readonly syncsAlways?: boolean;
+}
+
+function configurationOf(own: Ports, all: readonly Ports[], directory: string, streams: Streams | null): string {
+  const sync = streams?.syncsAlways ? ', sync_interval: always' : '';
   const { client, websocket, cluster } = own;
   const routes = all.filter((ports) => ports !== own).map((ports) => `nats://127.0.0.1:${ports.cluster}`);
   return [
@@ -28,23 +35,23 @@ function configurationOf(own: Ports, all: readonly Ports[], directory: string, h
     'max_connections: 65536',
     'write_deadline: "30s"',
     all.length > 1 ? `cluster { name: bench, host: 127.0.0.1, port: ${cluster}, routes: [${routes.join(', ')}] }` : '',
-    hasStreams ? `jetstream { store_dir: "${join(directory, `js${client}`)}", max_mem: 2G, max_file: 1G }` : '',
+    streams ? `jetstream { store_dir: "${join(directory, `js${client}`)}", max_mem: 2G, max_file: 2G${sync} }` : '',
   ].join('\n');
 }
 
-async function start(count: number, directory: string, hasStreams: boolean): Promise<StartedCluster> {
+async function start(count: number, directory: string, streams: Streams | null): Promise<StartedCluster> {
   const ports: Ports[] = [];
   for (let index = 0; index < count; index++)
     ports.push({ client: await freePort(), websocket: await freePort(), cluster: await freePort() });
   const nodes = await Promise.all(
     ports.map((own) => {
       const file = join(directory, `nats-${own.client}.conf`);
-      writeFileSync(file, configurationOf(own, ports, directory, hasStreams));
+      writeFileSync(file, configurationOf(own, ports, directory, streams));
       return startServer(['nats-server', '-c', file], own.websocket);
     }),
   );
   await pauseForLinks(count);
-  if (hasStreams) await createStream(ports[0]!.client, Math.min(count, REPLICAS_MAX));
+  if (streams) await createStream(ports[0]!.client, Math.min(count, REPLICAS_MAX), streams);
   return {
     endpoints: ports.map((own) => ({ host: '127.0.0.1', port: own.websocket, publishPort: own.client })),
     nodes,
@@ -52,11 +59,11 @@ async function start(count: number, directory: string, hasStreams: boolean): Pro
 }
 
 /** The stream must exist before the first message. Right after the start no leader can create it, so the request is repeated. */
-async function createStream(port: number, replicas: number): Promise<void> {
+async function createStream(port: number, replicas: number, { storage }: Streams): Promise<void> {
   const request = JSON.stringify({
     name: STREAM,
     subjects: ['u.*'],
-    storage: 'memory',
+    storage,
     num_replicas: replicas,
     retention: 'limits',
     max_bytes: 1_500_000_000,
@@ -78,18 +85,22 @@ async function createStream(port: number, replicas: number): Promise<void> {
 }
 
 function systemOf(
-  hasStreams: boolean,
+  streams: Streams | null,
   description: Omit<ComparedSystem, 'isClustered' | 'versions' | 'start'>,
 ): ComparedSystem {
+  // `sync_interval` exists since 2.10, and Debian 12 has 2.9
+  const [pattern, installCommand] = streams?.syncsAlways
+    ? [/v(2\.[1-9]\d[\d.]+)/, 'go install github.com/nats-io/nats-server/v2@v2.14.7, and put it first in PATH']
+    : [/v([\d.]+)/, 'apt-get install nats-server'];
   return {
     ...description,
     isClustered: true,
-    versions: () => versionOf('nats-server', ['nats-server', '--version'], /v([\d.]+)/, 'apt-get install nats-server'),
-    start: (nodes, directory) => start(nodes, directory, hasStreams),
+    versions: () => versionOf('nats-server', ['nats-server', '--version'], pattern, installCommand),
+    start: (nodes, directory) => start(nodes, directory, streams),
   };
 }
 
-export const nats = systemOf(false, {
+export const nats = systemOf(null, {
   name: 'nats',
   title: 'NATS core',
   guarantee: 'at most once',
@@ -98,11 +109,38 @@ export const nats = systemOf(false, {
   wire: 'nats',
 });
 
-export const jetstream = systemOf(true, {
-  name: 'nats-js',
-  title: 'NATS JetStream',
-  guarantee: 'missed messages are replayed',
-  configuration:
-    'as NATS core, with a stream `u.*` in memory, replicas = nodes (3 at most); per reader an ephemeral ordered push consumer, 1 s heartbeat; PubAck per message',
-  wire: 'jetstream',
-});
+export const jetstream = systemOf(
+  { storage: 'memory' },
+  {
+    name: 'nats-js',
+    title: 'NATS JetStream',
+    guarantee: 'missed messages are replayed',
+    configuration:
+      'as NATS core, with a stream `u.*` in memory, replicas = nodes (3 at most); per reader an ephemeral ordered push consumer, 1 s heartbeat; PubAck per message',
+    wire: 'jetstream',
+  },
+);
+
+export const jetstreamOnDisk = systemOf(
+  { storage: 'file' },
+  {
+    name: 'nats-js-disk',
+    title: 'NATS JetStream, on disk',
+    guarantee: 'missed messages are replayed, also when all nodes are killed',
+    configuration: 'as NATS JetStream, with the stream in files (fsync every two minutes)',
+    wire: 'jetstream',
+    workloads: ['stored'],
+  },
+);
+
+export const jetstreamSynced = systemOf(
+  { storage: 'file', syncsAlways: true },
+  {
+    name: 'nats-js-fsync',
+    title: 'NATS JetStream, sync_interval: always',
+    guarantee: 'missed messages are replayed, also when all machines lose power',
+    configuration: 'as NATS JetStream, with the stream in files, and sync_interval: always',
+    wire: 'jetstream',
+    workloads: ['stored'],
+  },
+);

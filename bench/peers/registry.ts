@@ -1,7 +1,15 @@
 /** Every compared system, in the order in which the results list them. */
 import { centrifugo, centrifugoHistory } from './centrifugo.js';
-import { halod, halodCentrifugo, halodEarlier, halodEphemeral, halodOnDisk, halodOneCopy } from './halod.js';
-import { jetstream, nats } from './nats.js';
+import {
+  halod,
+  halodCentrifugo,
+  halodEarlier,
+  halodEphemeral,
+  halodOnDisk,
+  halodOneCopy,
+  halodSynced,
+} from './halod.js';
+import { jetstream, jetstreamOnDisk, jetstreamSynced, nats } from './nats.js';
 import { nchan } from './nchan.js';
 import { rawCluster } from './raw-cluster.js';
 import { rawWs } from './raw-ws.js';
@@ -13,10 +21,13 @@ export const SYSTEMS: readonly ComparedSystem[] = [
   halodEarlier,
   halodOneCopy,
   halodOnDisk,
+  halodSynced,
   halodEphemeral,
   halodCentrifugo,
   nats,
   jetstream,
+  jetstreamOnDisk,
+  jetstreamSynced,
   nchan,
   centrifugo,
   centrifugoHistory,

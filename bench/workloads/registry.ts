@@ -9,6 +9,7 @@ import { history } from './history.js';
 import { idle } from './idle.js';
 import { latency } from './latency.js';
 import { requests } from './requests.js';
+import { stored } from './stored.js';
 import { unicast } from './unicast.js';
 import { workers } from './workers.js';
 import type { Workload } from './workload.js';
@@ -19,6 +20,7 @@ export const WORKLOADS: readonly Workload[] = [
   cold,
   fanout,
   requests,
+  stored,
   idle,
   away,
   crash,
