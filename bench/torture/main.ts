@@ -36,6 +36,7 @@ const NAMES = Object.keys(SCENARIOS);
 interface Options {
   readonly scenario: readonly string[];
   readonly minutes: number;
+  readonly faults?: readonly string[];
   readonly times?: number;
   readonly users?: number;
   readonly seed: number;
@@ -47,6 +48,7 @@ interface Options {
 const command = benchmark('torture', 'Runs real nodes and clients under faults, and checks what the clients record.')
   .option('--scenario <NAMES>', `some of ${NAMES.join(', ')}`, oneOrMore(NAMES), ['faults'])
   .option('--minutes <N>', 'faults, judge: how long the faults go on', wholeNumber(1), 1)
+  .option('--faults <NAMES>', 'faults, judge: only these faults, named as in the results', (text) => text.split(','))
   .option('--times <N>', 'kill: number of kills; rolling: number of restarts of each node', wholeNumber(1))
   .option('--users <N>', 'number of clients that read', wholeNumber(10))
   .option('--seed <N>', 'for the random choice of faults and clients', wholeNumber(1), Date.now() % 1_000_000)
@@ -62,6 +64,7 @@ async function runScenario(name: string, options: Options, say: (line: string) =
     const { minutes, seed, release, chart } = options;
     const outcome = await scenario.run(testbed, {
       minutes,
+      faults: options.faults,
       seed,
       release,
       helmName: chart,

@@ -8,6 +8,8 @@ import type { RecordedEvents } from './recorded-events.js';
 export interface ScenarioOptions {
   /** How long the random faults go on. */
   readonly minutes: number;
+  /** The names of those faults; by default all. */
+  readonly faults?: readonly string[] | undefined;
   /** How many kills, or restarts of each node. */
   readonly times: number;
   /** Clients that read. */

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterInfo } from '../../../lib/core/api.js';
 import { removeDirectory, temporaryDirectory } from '../../harness/servers.js';
 import type { Place, TortureNetwork } from './network.js';
-import { TortureNode } from './node-process.js';
+import { type NodeSettings, TortureNode } from './node-process.js';
 
 const REQUEST_TIMEOUT_MS = 2_000;
 const POLL_INTERVAL_MS = 50;
@@ -54,6 +54,11 @@ export class TortureCluster {
   readonly network: TortureNetwork;
   /** Of all nodes that were ever started. */
   readonly namesById = new Map<string, string>();
+  /** Where a node keeps its files. A scenario may replace this before the first node starts. */
+  machineOf = (name: string): Pick<NodeSettings, 'options' | 'environment'> => {
+    const path = join(this.#directory, name);
+    return { options: this.#settings.onDisk ? ['--data', path] : ['--key-file', `${path}.key`] };
+  };
   readonly #settings: TortureClusterOptions;
   readonly #directory = temporaryDirectory();
   readonly #places = new Map<string, Place>();
@@ -87,17 +92,16 @@ export class TortureCluster {
       this.#places.set(name, place);
     }
     const seeds = this.urls.filter((url) => url !== this.nodes.get(name)?.url).flatMap((url) => ['--seed', url]);
-    const { options, onDisk = false, isVerbose } = this.#settings;
-    const path = join(this.#directory, name);
-    const storage = onDisk ? ['--data', path] : ['--key-file', `${path}.key`];
+    const { options, isVerbose } = this.#settings;
+    const machine = this.machineOf(name);
     const allOptions = [
-      ...storage,
+      ...machine.options,
       ...seeds,
       ...(release === undefined ? ['--centrifugo'] : []),
       ...options,
       ...extraOptions,
     ];
-    const node = await TortureNode.start({ place, options: allOptions, release, isVerbose });
+    const node = await TortureNode.start({ ...machine, place, options: allOptions, release, isVerbose });
     this.nodes.set(name, node);
     this.namesById.set(node.id, name);
     return node;

@@ -1,8 +1,9 @@
 /** Users and apps that do everything that the model knows (test/sim/model), whatever happens to the nodes. The model judges it. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setImmediate as immediate, setTimeout as pause } from 'node:timers/promises';
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
+import { slotOf } from '../../../lib/wire/slot.js';
 import { Callers } from '../../../test/sim/model/callers.js';
 import { describeHistory, NEVER, type Outage, type ReaderRecord } from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
@@ -14,6 +15,7 @@ import type { TortureOutcome } from '../scenario.js';
 import { until } from './cluster.js';
 import { HttpDoor, LibraryDoor } from './doors.js';
 import { HttpManyDoor } from './many-door.js';
+import type { TortureNode } from './node-process.js';
 import type { TortureTestbed } from './testbed.js';
 
 const TRANSPORTS = ['websocket', 'sse', 'poll'] as const;
@@ -28,10 +30,10 @@ const LIMITS = new Map(
     usual: {},
   }).map(([name, limits]) => [name, { ...CHANNELS_DEFAULTS.history, ...limits }]),
 );
-const RULES = [...LIMITS].map(([name, { messages, bytes }]) => [
-  `${name}:*`,
-  { history: messages, 'history-bytes': bytes },
-]);
+/** The usual channels have no rule, so that `--history` applies to them. */
+const RULES = [...LIMITS]
+  .filter(([name]) => name !== 'usual')
+  .map(([name, { messages, bytes }]) => [`${name}:*`, { history: messages, 'history-bytes': bytes }]);
 /** The nodes need these options. */
 export const JUDGED_OPTIONS = ['--channels', JSON.stringify(Object.fromEntries(RULES))];
 
@@ -39,6 +41,8 @@ export const JUDGED_OPTIONS = ['--channels', JSON.stringify(Object.fromEntries(R
 const ROUND_MS = 30_000;
 const OPERATION_INTERVAL_MS = 200;
 const BACKUP_INTERVAL_MS = 20_000;
+/** What `publishUntilAcknowledged` sends. Its numbers are above those of all other writes. */
+const VOLLEY = { channels: 3, namesTried: 200, messages: 9, firstNumber: 10_000_000, bytes: 20 } as const;
 const AGREE_TIMEOUT_MS = 90_000;
 const ANSWER_TIMEOUT_MS = 45_000;
 const SETTLE_MS = 15_000;
@@ -57,8 +61,10 @@ export class JudgedUsers {
   readonly #many: ManyReaders[] = [];
   readonly #timers: NodeJS.Timeout[];
   readonly #browser: OutboxUsers;
+  #roundChannels: readonly string[] = [];
   #mix!: OperationMix;
   #rounds = 0;
+  #volleys = 0;
 
   constructor(testbed: TortureTestbed, random: SeededRandom) {
     const { cluster } = testbed;
@@ -90,6 +96,42 @@ export class JudgedUsers {
     };
   }
 
+  /**
+   * Publishes at these nodes to new channels that they own, and resolves the moment that half of the messages are acknowledged. A
+   * fault that follows at once meets messages with no more copies than they must have. Nothing deletes them, so every loss shows.
+   */
+  async publishUntilAcknowledged(nodes: readonly TortureNode[]): Promise<void> {
+    const { cluster } = this.#testbed;
+    const view = await cluster.untilAgreed(AGREE_TIMEOUT_MS);
+    const volley = ++this.#volleys;
+    const names = Array.from({ length: VOLLEY.namesTried }, (_, i) => `usual:volley${volley}:${i}`);
+    const ownerOf = (name: string) => view.nodes[view.owners[slotOf(name, view.slots)]!]!.id;
+    const channels = names.filter((name) => nodes.some(({ id }) => id === ownerOf(name))).slice(0, VOLLEY.channels);
+    this.#channels.push(...channels);
+    for (let i = 0; i < VOLLEY.messages; i++) {
+      const number = VOLLEY.firstNumber + volley * VOLLEY.messages + i;
+      const channel = channels[i % channels.length]!;
+      // a node that forwards a publish counts as its copy
+      const { url } = nodes.find(({ id }) => id !== ownerOf(channel)) ?? nodes[0]!;
+      const caller = { channel, user: '', node: cluster.urls.indexOf(url) };
+      this.#callers.perform({ kind: 'publish', number, id: `${number}`, bytes: VOLLEY.bytes, ...caller });
+    }
+    const writes = this.#callers.history.writes.slice(-VOLLEY.messages);
+    // a caller gives up after a while, so this ends
+    while (writes.filter(({ returnedAt }) => returnedAt !== NEVER).length < writes.length / 2) await immediate();
+  }
+
+  /** Reads the newest channels at every node. */
+  readNewest(): Promise<void> {
+    return this.#readAtEveryNode(this.#channels.slice(-4 * VOLLEY.channels));
+  }
+
+  /** The cluster has gone back to a backup that began at this time, so what was acknowledged since may be gone. */
+  doubtWritesSince(at: number): void {
+    for (const write of this.#callers.history.writes)
+      if (write.outcome === 'stored' && write.returnedAt >= at) write.outcome = 'unknown';
+  }
+
   /** Stops the operations, reads everything at every node, and judges. */
   async finish(): Promise<TortureOutcome> {
     const { cluster, directory } = this.#testbed;
@@ -101,15 +143,8 @@ export class JudgedUsers {
     this.#browser.end();
     await pause(SETTLE_MS);
     for (const many of this.#many) many.end();
-    for (const url of cluster.urls) {
-      await this.#readBackup(url);
-      for (const channel of this.#channels) {
-        for (const kind of ['history', 'state'] as const) {
-          const calledAt = performance.now();
-          callers.addRead({ kind, by: url, channel, calledAt, texts: await new HttpDoor(url).texts(kind, channel) });
-        }
-      }
-    }
+    for (const url of cluster.urls) await this.#readBackup(url);
+    await this.#readAtEveryNode(this.#channels);
     callers.readSubscriptions();
     const violations = judge(history, {
       acks: CHANNELS_DEFAULTS.acks,
@@ -146,7 +181,7 @@ export class JudgedUsers {
       {
         now: () => performance.now(),
         after: (ms, run) => void setTimeout(run, ms),
-        channels: () => this.#channels.slice(-3),
+        channels: () => this.#roundChannels,
         open: (_, { user }, outbox) => {
           const door = new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS), outbox);
           return { write: (write, done) => door.write(write, done), close: () => void door.client.close() };
@@ -180,11 +215,29 @@ export class JudgedUsers {
       (limits, i) => `${limits}:${round}:${i}`,
     );
     this.#channels.push(...channels);
+    this.#roundChannels = channels;
     for (const user of USERS)
       this.#clients.set(`${round} ${user}`, new LibraryDoor(this.#testbed.cluster.urls, user, random.pick(TRANSPORTS)));
     this.#many.push(this.#startMany(round, channels));
     this.#mix = new OperationMix(random, channels, LARGE_BYTES, round * 10_000);
     for (const operation of this.#mix.opening()) this.#callers.perform(operation);
+  }
+
+  async #readAtEveryNode(channels: readonly string[]): Promise<void> {
+    for (const url of this.#testbed.cluster.urls) {
+      for (const channel of channels) {
+        for (const kind of ['history', 'state'] as const) {
+          const calledAt = performance.now();
+          this.#callers.addRead({
+            kind,
+            by: url,
+            channel,
+            calledAt,
+            texts: await new HttpDoor(url).texts(kind, channel),
+          });
+        }
+      }
+    }
   }
 
   async #readBackup(url: string): Promise<void> {

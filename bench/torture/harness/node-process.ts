@@ -11,6 +11,7 @@ const READY_TIMEOUT_MS = 90_000;
 export interface NodeSettings {
   readonly place: Place;
   readonly options: readonly string[];
+  readonly environment?: Readonly<Record<string, string>> | undefined;
   /** The folder of another release of halod; absent for the present one. */
   readonly release?: string | undefined;
   /** Whether the node logs everything, for debugging; true by default, but costs CPU time. */
@@ -47,7 +48,7 @@ export class TortureNode {
       if (log.push(line) > LOG_LINES_KEPT) log.shift();
     };
     const process = await startNodeProcess([...place.prefix, ...nodeCommand([...place.options, ...options], main)], {
-      environment: { ...serverEnvironment(), ...(isVerbose ? { HALOD_LOG: '*' } : {}) },
+      environment: { ...serverEnvironment(), ...(isVerbose ? { HALOD_LOG: '*' } : {}), ...settings.environment },
       readyTimeoutMs: READY_TIMEOUT_MS,
       onLog,
       onEvent: (event) => onLog(JSON.stringify(event)),

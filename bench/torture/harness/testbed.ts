@@ -22,7 +22,7 @@ import { HistoryFile } from './recorder.js';
 const CLIENT_PROCESS = new URL('../clients/process.js', import.meta.url);
 
 export interface TortureTestbedSettings {
-  /** 0 if the scenario uses a cluster that already runs. */
+  /** 0 if the scenario starts them itself, or uses a cluster that already runs. */
   readonly nodes: number;
   /** `loopback` if the run needs no partitions; otherwise the best network that this machine supports. */
   readonly network?: 'loopback';

@@ -32,7 +32,7 @@ export const faults: TortureScenario = {
     options: ['--history', String(HISTORY_MESSAGES), ...JUDGED_OPTIONS],
   },
   users: 200,
-  async run(testbed, { users, seed, say, minutes }) {
+  async run(testbed, { users, seed, say, minutes, faults: names }) {
     const random = new SeededRandom(seed);
     const channels = rooms(ROOMS);
     const allReaders = mixedReaders(users, channels, random);
@@ -46,7 +46,7 @@ export const faults: TortureScenario = {
     const judgedUsers = new JudgedUsers(testbed, new SeededRandom(seed, 2));
     testbed.app.start(testbed.cluster.urls, seed);
     const nemesis = new Nemesis(testbed, random, judgedUsers);
-    await nemesis.run(performance.now() + minutes * 60_000, say);
+    await nemesis.run(performance.now() + minutes * 60_000, say, names);
     await testbed.cluster.untilAgreed(AGREE_TIMEOUT_MS);
     testbed.recordCalm();
     say('calm: all nodes agree');

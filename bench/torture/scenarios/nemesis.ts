@@ -3,6 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Outage } from '../../../test/sim/model/history.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Figure } from '../../harness/figures.js';
+import type { TortureCluster } from '../harness/cluster.js';
 import type { JudgedUsers } from '../harness/judged-users.js';
 import type { TortureNode } from '../harness/node-process.js';
 import type { TortureTestbed } from '../harness/testbed.js';
@@ -15,8 +16,25 @@ const AGREE_TIMEOUT_MS = 60_000;
 /** Maximum number of nodes besides those that the run started with. */
 const JOINED_MAX = 2;
 
+export interface Fault {
+  readonly name: string;
+  /** By default it always is. */
+  isPossible?(): boolean;
+  /** Resolves when the fault is over, with a line that describes it. */
+  inject(): Promise<string>;
+}
+
+/** Waits until the nodes agree, and have had time to replace lost copies. */
+export async function untilCopied(cluster: TortureCluster): Promise<void> {
+  await cluster.untilAgreed(AGREE_TIMEOUT_MS);
+  await pause(BEFORE_KILL_MS);
+}
+
 export class Nemesis {
-  /** How often each fault was injected, by the name of its method. */
+  readonly #faults: readonly Fault[];
+  /** The faults that have not had their turn yet. They are drawn like cards, so that a long run has each of them several times. */
+  #deck: Fault[] = [];
+  /** How often each fault was injected, by its name. */
   readonly #counts = new Map<string, number>();
   readonly #testbed: TortureTestbed;
   readonly #random: SeededRandom;
@@ -27,25 +45,41 @@ export class Nemesis {
   /** Tells the judged users that the current fault is over. */
   #endOutage = async (): Promise<void> => undefined;
 
-  constructor(testbed: TortureTestbed, random: SeededRandom, users: JudgedUsers) {
+  constructor(testbed: TortureTestbed, random: SeededRandom, users: JudgedUsers, moreFaults: readonly Fault[] = []) {
     this.#users = users;
     this.#testbed = testbed;
     this.#random = random;
+    const canCut = () => testbed.network.canCut;
+    this.#faults = [
+      { name: 'kill', inject: () => this.kill() },
+      { name: 'kill', inject: () => this.kill() }, // kills are twice as likely
+      { name: 'stop', inject: () => this.stop() },
+      { name: 'drain', inject: () => this.drain() },
+      { name: 'partition', inject: () => this.partition(), isPossible: canCut },
+      { name: 'isolate', inject: () => this.isolate(), isPossible: canCut },
+      { name: 'join', inject: () => this.join(), isPossible: () => this.#joined.length < JOINED_MAX },
+      { name: 'leave', inject: () => this.leave(), isPossible: () => this.#joined.length > 0 },
+      ...moreFaults,
+    ];
   }
 
   get figures(): Figure[] {
     return [...this.#counts].map(([name, value]) => ({ name: `faults: ${name}`, value }));
   }
 
-  /** Injects faults until `performance.now()` reaches `endAt`, and waits until the nodes agree after the last. */
-  async run(endAt: number, say: (line: string) => void): Promise<void> {
+  /** Injects all faults, or the named ones, until `performance.now()` reaches `endAt`. Then waits until the nodes agree. */
+  async run(endAt: number, say: (line: string) => void, names?: readonly string[]): Promise<void> {
+    const known = new Set(this.#faults.map(({ name }) => name));
+    if (names?.some((name) => !known.has(name))) throw new Error(`--faults takes some of ${[...known].join(', ')}`);
+    for (const name of names ?? known) this.#counts.set(name, 0);
     const recoveries: Promise<void>[] = [];
     while (performance.now() < endAt) {
       // the intervals are distributed exponentially
       const nextAt = performance.now() - Math.log(1 - this.#random.next()) * FAULT_INTERVAL_MEAN_MS;
-      const fault = this.#random.pick(this.#allowedFaults());
-      this.#counts.set(fault.name, (this.#counts.get(fault.name) ?? 0) + 1);
-      const what = await fault.call(this);
+      const fault = this.#draw();
+      this.#counts.set(fault.name, this.#counts.get(fault.name)! + 1);
+      this.#endOutage = async () => undefined;
+      const what = await fault.inject();
       // the next fault need not wait for this, so a failure is only thrown at the end
       recoveries.push(this.#endOutage());
       recoveries.at(-1)!.catch(() => undefined);
@@ -54,23 +88,24 @@ export class Nemesis {
         acked === 0 ? what : `${what}; ${acked} acknowledged, ${pending} waiting, ${delivered} delivered, ${gaps} gaps`,
       );
       await pause(Math.max(0, Math.min(nextAt, endAt) - performance.now()));
+      const ended = [...this.#testbed.cluster.nodes.values()].find(({ isLive }) => !isLive);
+      if (ended !== undefined) throw new Error(`${ended.name} ended by itself:\n${ended.log.slice(-20).join('\n')}`);
     }
     await Promise.all(recoveries);
   }
 
-  #allowedFaults(): (() => Promise<string>)[] {
-    const faults = [this.kill, this.kill, this.stop, this.drain]; // kills are twice as likely
-    if (this.#testbed.network.canCut) faults.push(this.partition, this.isolate);
-    if (this.#joined.length < JOINED_MAX) faults.push(this.join);
-    if (this.#joined.length > 0) faults.push(this.leave);
-    return faults;
+  #draw(): Fault {
+    const fits = (fault: Fault): boolean => this.#counts.has(fault.name) && (fault.isPossible?.() ?? true);
+    if (!this.#deck.some(fits)) this.#deck = this.#random.shuffled(this.#faults);
+    const index = this.#deck.findIndex(fits);
+    if (index < 0) throw new Error('none of the chosen faults is possible now');
+    return this.#deck.splice(index, 1)[0]!;
   }
 
   /** Kills one node, or all at once, so that only the history on disk is left. */
   async kill(): Promise<string> {
     const { cluster } = this.#testbed;
-    await cluster.untilAgreed(AGREE_TIMEOUT_MS);
-    await pause(BEFORE_KILL_MS);
+    await untilCopied(cluster);
     const nodes = this.#random.chance(0.3) ? cluster.live : [this.#random.pick(cluster.live)];
     this.#begin('down', 'kill', ...nodes);
     await Promise.all(nodes.map((node) => node.kill()));
@@ -174,6 +209,6 @@ export class Nemesis {
   }
 }
 
-function seconds(ms: number): string {
+export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(1)} s`;
 }
