@@ -6,9 +6,11 @@ import test, { type ExecutionContext } from 'ava';
 import { completeOptions } from '../../lib/config/complete.js';
 import type { GivenOptions } from '../../lib/config/options.js';
 import { Core } from '../../lib/core/node.js';
-import { coreOptions } from '../../lib/node/core-options.js';
+import { coreOptions, linkSecrets, localNode } from '../../lib/node/core-options.js';
+import { loadIdentity } from '../../lib/node/identity.js';
+import { PeerLinks } from '../../lib/node/links/peer-links.js';
 import { Node } from '../../lib/node/node.js';
-import { call, until } from './running.js';
+import { call, until, within } from './running.js';
 
 const CHANNELS = Array.from({ length: 6 }, (_, i) => `chat:${i}`);
 const LONG = { history: 50 };
@@ -130,7 +132,7 @@ for (const hasData of [true, false])
     t.deepEqual(await differing(firstAgain), []);
   });
 
-test.serial('messages and keys outlive the ages of one node, until it is the only kind', async (t) => {
+test.serial('messages and keys outlive the ages of one node, until all nodes have those ages', async (t) => {
   const brief = { historyAgeMs: 1_000, channels: { 'chat:*': { keyAge: 1 }, canary: { keyAge: 2 } } };
   const right = await start(t, { channels: { canary: { keyAge: 2 } } });
   const wrong = await start(t, { ...brief, seeds: [right.url] });
@@ -142,7 +144,27 @@ test.serial('messages and keys outlive the ages of one node, until it is the onl
   await right.close();
   await start(t, { ...brief, port: portOf(right), seeds: [wrong.url] });
   await until(() => values() === 0 && drops(wrong).length > 0, 'the keys to expire');
-  t.regex(drops(wrong)[0]!, /exceed --history-age or their rule in --channels/);
+  t.regex(
+    drops(wrong)[0]!,
+    /6 are values of keys that exceed keyAge.* exceed --history-age or their rule in --channels/,
+  );
+});
+
+test.serial('a peer of an earlier release with other limits makes a node keep everything', async (t) => {
+  const node = await start(t, SHORT);
+  const options = completeOptions({ ...LONG, slots: 64 });
+  const self = localNode(options, await loadIdentity(options), 'http://127.0.0.1:1', linkSecrets(options));
+  const isUp = new Promise((onUp) => {
+    const ignored = () => undefined;
+    const ports = new Proxy({ onUp, tls: () => ({}) }, { get: (given, name) => Reflect.get(given, name) ?? ignored });
+    const links = new PeerLinks({ ...self, settings: { ...self.settings, wire: 3 } }, ports as never, ignored);
+    t.teardown(() => links.stop());
+    links.dial(node.url);
+  });
+  await within(isUp, 'the link');
+  await until(() => node.core.channels.store.limits.isGuessing, 'the digest');
+  await fill(node, 30);
+  t.is(held(node), 6 * 30);
 });
 
 test.serial('a single node says what each start drops, and not what was trimmed before', async (t) => {

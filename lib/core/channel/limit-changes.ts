@@ -3,8 +3,10 @@
  * those that have become too old between two processes.
  */
 import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
+import { stampOfVersion } from '../../wire/entry-head.js';
 import { COST } from '../slices.js';
 import type { Channel } from './channel.js';
+import type { Keys } from './keys.js';
 import { type KeptLimits, longerOf, type OtherLimits } from './longest-limits.js';
 import { type HistoryLimits, ruleOf } from './options.js';
 import type { ChannelsPorts } from './ports.js';
@@ -13,9 +15,9 @@ import type { ChannelStore } from './store.js';
 /** Above this share of the memory, less is kept for the sake of unknown limits. The rest is room for the time that this takes. */
 const FULL_SHARE = 0.95;
 
-/** Messages that one limit has removed. `isOfRule`: their channels have a rule of their own. */
+/** Messages, or for `keyAgeMs` values of keys, that one limit removes. `isOfRule`: their channels have a rule of their own. */
 export interface Dropped {
-  readonly limit: keyof HistoryLimits;
+  readonly limit: keyof HistoryLimits | 'keyAgeMs';
   readonly isOfRule: boolean;
   readonly messages: number;
 }
@@ -51,7 +53,10 @@ export class LimitChanges {
   /** Longer limits apply at once, because the next message would trim its channel. Shorter ones apply in slices, after `budget`. */
   setOthers(others: OtherLimits, budget = 0): void {
     const store = this.#store;
+    const keyAgeMsOf = ({ channel, limits }: Keys): number => store.limits.keyAgeMsOf(channel, limits.keyAge!);
+    const keyAges = [...store.keys.withAge].map((keys) => [keys, keyAgeMsOf(keys)] as const);
     store.limits.setOthers(others);
+    for (const [keys, beforeMs] of keyAges) this.#countExpiring(keys, keyAgeMsOf(keys), beforeMs);
     if (store.channelCount === 0) return;
     if (others.hasUnknown || others.rules.length > 0)
       for (const channel of store.channels) channel.setLimits(longerOf(channel.limits, store.limits.of(channel.name)));
@@ -139,13 +144,24 @@ export class LimitChanges {
     const wasDue = ageMs > channel.limits.keptMs || store.isOverLimit(channel);
     const before = channel.messages;
     store.removeFirst(channel, isTooOld ? 'age' : 'size', now, ageMs > limits.ageMs + store.options.idTtlMs);
-    if (!wasDue && channel.messages < before) this.#count(channel, limit);
+    if (!wasDue && channel.messages < before) this.#count(channel.name, limit);
     return true;
   }
 
-  #count({ name }: Channel, limit: keyof HistoryLimits): void {
+  /** Their owner removes them (key-upkeep.ts). */
+  #countExpiring(keys: Keys, keyAgeMs: number, beforeMs: number): void {
+    if (keyAgeMs >= beforeMs) return;
+    const stampNow = this.#store.stampAt(this.#ports.slices.now);
+    for (const { version, length } of keys.newerThan('')) {
+      const ageMs = (stampNow - stampOfVersion(version)) / STAMPS_PER_MS;
+      if (ageMs < keyAgeMs) return;
+      if (length > 0 && ageMs < beforeMs) this.#count(keys.channel, 'keyAgeMs');
+    }
+  }
+
+  #count(channel: string, limit: Dropped['limit']): void {
     const { options } = this.#store;
-    const isOfRule = ruleOf(options, name).history !== options.history;
+    const isOfRule = ruleOf(options, channel).history !== options.history;
     const key = `${limit} ${isOfRule}`;
     this.#dropped.set(key, { limit, isOfRule, messages: (this.#dropped.get(key)?.messages ?? 0) + 1 });
   }

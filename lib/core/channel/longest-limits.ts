@@ -10,7 +10,7 @@ import { type ChannelsOptions, type HistoryLimits, longestAgeMs, ruleOf } from '
  * While some limits are unknown, the known ones are multiplied by the first of these factors, which leaves no limit. The next one
  * applies whenever memory fills up, because eviction would remove messages that every node wants, to keep some that none may want.
  */
-const FACTORS_IF_UNKNOWN = [2 ** 25, 512, 64, 8, 1];
+const FACTORS_IF_UNKNOWN = [2 ** 25, 256, 32, 8, 4, 2, 1];
 
 export interface KeptLimits extends HistoryLimits {
   /** How long messages are kept. It exceeds `ageMs`, by which ids are judged, only while some limits are unknown. */
@@ -92,7 +92,7 @@ export class LongestLimits {
   }
 }
 
-export function isAnyLonger(a: KeptLimits, b: KeptLimits): boolean {
+function isAnyLonger(a: KeptLimits, b: KeptLimits): boolean {
   return a.messages > b.messages || a.bytes > b.bytes || a.keptMs > b.keptMs;
 }
 

@@ -144,10 +144,10 @@ export class ClusterRetention {
 
   #reportDropped(): void {
     const dropped = this.#ports.core.channels.limitChanges.takeDropped();
-    if (dropped === null || (this.#previous.length > 0 && dropped.length === 0)) return;
+    if (dropped === null) return;
     if (dropped.length > 0 && this.#wereHeld !== 'no')
       this.#ports.warn(describeShortening(dropped, this.#wereHeld === 'yes'));
-    if (this.#previous.length === 0) this.#wereHeld = 'yes';
+    if (this.#previous.length === 0 && !this.#otherLimits().hasUnknown) this.#wereHeld = 'yes';
   }
 
   /** Live members that differ have a warning of their own. */

@@ -1,18 +1,18 @@
 /** The warnings that say how many stored messages a node drops, and why. */
 import type { Dropped } from '../../core/channel/limit-changes.js';
-
-const FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
+import { LIMIT_FLAGS } from './policy.js';
 
 /** `isCertain`: the limits that applied before are known, so none of the messages was dropped earlier. */
 export function describeShortening(dropped: readonly Dropped[], isCertain: boolean): string {
   const total = dropped.reduce((sum, { messages }) => sum + messages, 0);
-  const causes = dropped.map(
-    ({ limit, isOfRule, messages }) =>
-      `${messages} exceed ${FLAGS[limit]}${isOfRule ? ' or their rule in --channels' : ''}`,
-  );
-  if (isCertain) return `retention is shorter now, so this node drops ${total} stored messages: ${causes.join(', ')}`;
-  const doubt = '--data does not say which limits applied before, so they may have been removed already';
-  return `this node leaves out ${total} messages of its files: ${causes.join(', ')}. The directory of ${doubt}`;
+  const causes = dropped.map(describeCause).join(', ');
+  if (isCertain) return `retention is shorter now, so this node drops ${total} stored messages: ${causes}`;
+  return `this node leaves out ${total} messages of its files: ${causes}. They may have been removed already, because its directory did not say which limits applied before`;
+}
+
+function describeCause({ limit, isOfRule, messages }: Dropped): string {
+  if (limit === 'keyAgeMs') return `${messages} are values of keys that exceed keyAge in --channels`;
+  return `${messages} exceed ${LIMIT_FLAGS[limit]}${isOfRule ? ' or their rule in --channels' : ''}`;
 }
 
 export function describeExpiry(messages: number, downMs: number): string {

@@ -9,6 +9,7 @@ import type { RetentionPolicy, RetentionRule } from '../../wire/announcement.js'
 export type RetentionOptions = Pick<NodeOptions, 'history' | 'historyBytes' | 'historyAgeMs' | 'channels'>;
 type Rules = readonly RetentionRule[];
 
+export const LIMIT_FLAGS = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
 /** The highest value of the option. A rule without it may have a higher limit. */
 const HISTORY_BYTES_MAX = 2 ** 30;
 
@@ -39,14 +40,14 @@ export function policyOf(options: RetentionOptions): RetentionPolicy & { readonl
 
 /** The flags in which two policies differ; empty if they agree, as far as that is known. */
 export function differingFlags(a: RetentionPolicy, b: RetentionPolicy): string[] {
-  const flags = { messages: '--history', bytes: '--history-bytes', ageMs: '--history-age' } as const;
-  if (a.rules === null || b.rules === null) return a.digest === b.digest ? [] : [...Object.values(flags), '--channels'];
+  if (a.rules === null || b.rules === null)
+    return a.digest === b.digest ? [] : [...Object.values(LIMIT_FLAGS), '--channels'];
   const names = (['messages', 'bytes', 'ageMs'] as const).filter(
     (name) => a.rules!.at(-1)![name] !== b.rules!.at(-1)![name],
   );
   const haveSameRules = JSON.stringify(a.rules.slice(0, -1)) === JSON.stringify(b.rules.slice(0, -1));
   const isChannels = !haveSameRules || (names.length === 0 && a.digest !== b.digest);
-  return [...names.map((name) => flags[name]), ...(isChannels ? ['--channels'] : [])];
+  return [...names.map((name) => LIMIT_FLAGS[name]), ...(isChannels ? ['--channels'] : [])];
 }
 
 /** Options with which every channel keeps at least as much as with `own`, and as with each of the `others`. */
