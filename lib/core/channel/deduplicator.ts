@@ -101,15 +101,11 @@ export class Deduplicator {
       if (!mayBeKnown) producer.seq = entry.seq;
     }
     const hasId = ownsId(entry, channel.clearedStamp);
-    if (hasId) {
-      const hash = hashOf(channel, entry);
-      mayBeKnown ||= this.#ids.has(hash);
-      this.#ids.add(hash);
-    }
+    // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
+    if (hasId && this.#ids.add(hashOf(channel, entry))) mayBeKnown = true;
     if (!mayBeKnown) return null;
     const { user, publisher, seq } = entry;
     const other = this.#entries.find(channel, { user, publisher, seq, explicitId: hasId ? entry.explicitId : '' });
-    // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
     if (other === undefined) return wasRemoved ? 'removed' : null;
     if (seq > 0 || log.isOwn) return other;
     if (!this.#isIdUsedAgain(entry, other, channel.limits.ageMs)) return other;

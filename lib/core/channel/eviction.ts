@@ -13,6 +13,8 @@ import type { ChannelStore } from './store.js';
 const COST_PER_ADDED_BYTE = 1 / 16;
 /** Entries are moved together without delay when the space between them exceeds this share of the memory for history. */
 const WASTED_SHARE_MAX = 1 / 4;
+/** Each round in bulk aims at only a share of the excess, because old messages may take more memory for their length than others. */
+const BULK = { rounds: 3, share: 3 / 4, excessMin: 1 / 100 } as const;
 const WARNING_INTERVAL_MS = 10 * 60_000;
 
 type Ports = Pick<ChannelsPorts, 'slices' | 'warn'>;
@@ -37,7 +39,7 @@ export class Eviction {
   constructor(store: ChannelStore, ports: Ports) {
     this.#store = store;
     this.#ports = ports;
-    this.#makeRoom = ports.slices.job(() => this.#evict());
+    this.#makeRoom = ports.slices.job(() => this.#evict(false));
     this.#compact = ports.slices.job(() => this.#moveTogether());
   }
 
@@ -55,7 +57,7 @@ export class Eviction {
     const { bytes, channelCount, options } = this.#store;
     if (bytes > options.historyBytesPerNode * share || channelCount > LIMITS.channelsMax * share) {
       this.#cursors.clear();
-      this.#makeRoom(Number.POSITIVE_INFINITY);
+      for (const _ of this.#evict(true));
     }
     this.#addedBytes = this.#store.addedBytes;
     // what is left can be moved together in the background
@@ -83,12 +85,13 @@ export class Eviction {
   }
 
   /** Removes first what is cleared, then what users who take too much memory have added, then any messages, and finally empty channels. */
-  *#evict(): Generator<number, void> {
+  *#evict(isStart: boolean): Generator<number, void> {
     const { userBytes } = this.#store;
     yield* this.#evictCleared();
     if (this.#isFull) this.#warn();
     for (const user of userBytes.heavyUsers()) yield* this.#evictOldest(user);
     yield* this.#evictOverhead();
+    if (isStart) this.#evictInBulk();
     yield* this.#evictOldest(null);
     for (const channel of this.#store.channels) {
       if (!this.#isFull) return;
@@ -124,13 +127,33 @@ export class Eviction {
       }
       const channel = store.channelAt(address);
       while (entries.isHeld(address) && store.mayRemoveFirst(channel)) {
-        store.evictedNames.add(channel.slot.number, channel.name);
-        store.removeFirst(channel, 'size', this.#ports.slices.now);
-        if (channel.length === 0) store.forgetChannel(channel);
+        this.#evictFirst(channel);
         yield COST.item;
       }
       yield COST.glance;
     }
+  }
+
+  /** Evicts most of a large excess channel by channel. That takes a fraction of the time, because it stays in the processor's cache. */
+  #evictInBulk(): void {
+    const store = this.#store;
+    for (let round = 0; round < BULK.rounds; round++) {
+      const excess = 1 - store.options.historyBytesPerNode / store.bytes;
+      if (excess < BULK.excessMin) return;
+      const upTo = store.entries.stampAtShare(excess * BULK.share);
+      for (const slot of store.slots) {
+        for (const channel of [...slot.channels]) {
+          while (store.mayRemoveFirst(channel) && store.entries.stampOf(channel.at(0)!) < upTo && this.#isFull)
+            this.#evictFirst(channel);
+        }
+      }
+    }
+  }
+
+  #evictFirst(channel: Channel): void {
+    this.#store.evictedNames.add(channel.slot.number, channel.name);
+    this.#store.removeFirst(channel, 'size', this.#ports.slices.now);
+    if (channel.length === 0) this.#store.forgetChannel(channel);
   }
 
   /** Removes the empty channels and the producers of users who have very many. */

@@ -7,6 +7,7 @@ import { bufferOver } from '../../wire/bytes.js';
 import { lengthAt } from '../../wire/entry-head.js';
 import type { Slot } from '../../wire/ids.js';
 import { slotOfPart } from '../../wire/push.js';
+import { Pieces } from '../memory/pieces.js';
 
 /** This number is a part of the format on disk. */
 export const SHARDS = 16;
@@ -61,17 +62,15 @@ export function* currentRecords<F extends JournalFile>(
 /** Yields what is left of the record, if anything. */
 function* withoutShards(record: Uint8Array, isReplaced: readonly boolean[]): Generator<Uint8Array> {
   const bytes = bufferOver(record);
-  const kept = Buffer.allocUnsafe(bytes.length);
-  let length = 0;
-  let from = 0;
-  for (let at = 0; at < bytes.length; ) {
+  const kept = new Pieces();
+  for (let at = 0, from = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);
     // a malformed length is left for `Receiver` to report
-    at += lengthAt(bytes, at) || bytes.length;
+    at = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
     // survivors stay or go with their census, which follows them; notes are in every snapshot
     if (slot === undefined && at < bytes.length) continue;
-    if (slot === undefined || !isReplaced[shardOf(slot)]) length += bytes.copy(kept, length, from, at);
+    if (slot === undefined || !isReplaced[shardOf(slot)]) kept.addBytes(bytes, from, at);
     from = at;
   }
-  if (length > 0) yield kept.subarray(0, length);
+  if (kept.length > 0) yield kept.take();
 }

@@ -136,11 +136,13 @@ export class KnownIds {
     return this.#held.has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
   }
 
-  /** Call it for each entry with the id, which stays taken until `delete` was called as often. */
-  add(hash: number): void {
+  /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another has it. */
+  add(hash: number): boolean {
     const { size } = this.#held;
     this.#held.add(hash);
-    if (this.#held.size === size) this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
+    if (this.#held.size > size) return false;
+    this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
+    return true;
   }
 
   delete(hash: number): void {

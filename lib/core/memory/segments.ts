@@ -31,6 +31,7 @@ const SEGMENT_BYTES = 256 * 1024;
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 /** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
 const WASTED_BYTES_MIN = 1024 * 1024;
+const STAMP_SAMPLES = 8_192;
 
 export interface Segment {
   readonly buffer: Buffer;
@@ -222,6 +223,20 @@ export class Segments {
       return start + order[cursor.index]!;
     }
     return -1;
+  }
+
+  /** About this share of the held bytes have lower stamps than the result. It visits every entry. */
+  stampAtShare(share: number): number {
+    const stamps: number[] = [];
+    const interval = this.#heldBytes / STAMP_SAMPLES;
+    let bytes = 0;
+    for (const segment of this.#segments) {
+      for (let at = 0; segment !== null && at < segment.end; at += lengthAt(segment.buffer, at)) {
+        if (!isRemovedAt(segment.buffer, at)) bytes += lengthAt(segment.buffer, at);
+        while (bytes > (stamps.length + 0.5) * interval) stamps.push(stampAt(segment.buffer, at));
+      }
+    }
+    return stamps.sort((a, b) => a - b)[Math.floor(share * stamps.length)] ?? 0;
   }
 
   /** Holds no reference to the segment between two entries, so that its memory can be freed. */
