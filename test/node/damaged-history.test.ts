@@ -49,7 +49,7 @@ test('a single node gives each reader from before the damage one gap, also after
   const pattern = first.subscribe({ match: '*' }, { after: 'start' });
   await pattern[Symbol.asyncIterator]().next();
   const patternPosition = pattern.position!;
-  for (const channel of ['room', 'other']) await first.publish(channel, 'lost');
+  await first.publish('room', 'lost');
   await first.close();
   await damage(data, 'lost');
 
@@ -77,6 +77,32 @@ test('a single node gives each reader from before the damage one gap, also after
   const third = await start(t, { data });
   t.is(third.restored!.damaged, 0);
   t.like(await read(third, 'room', `after=${position}`), { texts: ['two', 'three'], gap: true });
+});
+
+test('a single node loses only the damaged record, and what was deleted after it stays deleted', async (t) => {
+  for (const [damaged, texts] of [
+    ['first', ['second', 'fourth']],
+    ['second', ['first', 'fourth']],
+  ] as const) {
+    const data = await directory(t);
+    const node = await start(t, { data });
+    for (const text of ['first', 'second', 'third', 'fourth'])
+      await node.publish('room', text, { id: `id${text.length}${text[1]}` });
+    await node.deleteMessage('room', 'id5h');
+    await node.close();
+    await damage(data, damaged);
+    const next = await start(t, { data });
+    const all: string[] = [];
+    for (
+      let page = await read(next, 'room', 'after=start');
+      page.texts.length > 0;
+      page = await read(next, 'room', `after=${page.position}`)
+    ) {
+      t.true(page.gap);
+      all.push(...page.texts.filter((text) => typeof text === 'string'));
+    }
+    t.deepEqual(all, [...texts]);
+  }
 });
 
 test('readers get no gap if the other nodes have what one has lost', async (t) => {

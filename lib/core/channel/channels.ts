@@ -131,7 +131,7 @@ export class Channels {
     let damaged = 0;
     for (const record of records) {
       try {
-        this.#receiver.push(null, record, now);
+        this.#receiver.restore(record, damage?.acceptsHoles ?? false, now);
       } catch {
         damaged++;
       }

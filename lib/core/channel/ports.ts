@@ -100,6 +100,8 @@ export interface JournalDamage {
   readonly damagedPlaces: number;
   /** Records are missing that may have been acknowledged. */
   readonly hasLostRecords: boolean;
+  /** Records are missing before the one just read, and no other node can have them. */
+  readonly acceptsHoles: boolean;
 }
 
 /** What a node found when it read its journal. */

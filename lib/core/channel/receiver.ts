@@ -52,6 +52,7 @@ export class Receiver {
   /** What the next census in this push lists. */
   #survivors: readonly Survivor[] = [];
   #twoOwners = 0;
+  #acceptsHoles = false;
   /** Requests about slots that this node still owns. It answers them when the tables agree, or at `until`. */
   #asks: WaitingAsk[] = [];
 
@@ -65,6 +66,24 @@ export class Receiver {
   /** How often entries came from another node that also considers itself the owner of their slot. */
   get twoOwners(): number {
     return this.#twoOwners;
+  }
+
+  /** Stores a record of the journal. `acceptsHoles`: earlier records are lost for good, so their successors must not wait for them. */
+  restore(record: Uint8Array, acceptsHoles: boolean, now: number): void {
+    this.#acceptsHoles = acceptsHoles;
+    try {
+      this.push(null, record, now);
+    } finally {
+      this.#acceptsHoles = false;
+    }
+  }
+
+  /** Makes the log reach up to the entry before `s`. If its first record is lost, an earlier process of this node stands in as the writer. */
+  #bridge(number: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
+    const slot = this.#store.slot(number);
+    const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
+    if (log.writer === null) log.setWriter(writer ?? { node: this.#copies.self.id, generation: 0 });
+    log.skipTo(s - 1);
   }
 
   /**
@@ -103,6 +122,7 @@ export class Receiver {
     const { s, slot } = entry;
     if (run !== null && --run.left === 0) this.#run = null;
     if (this.#refused.has(slot)) return;
+    if (this.#acceptsHoles && run === null) this.#bridge(slot, entry.log, s, null, now);
     const log = run === null ? (this.#store.findSlot(slot)?.logOf(entry) ?? null) : run.log;
     if (log === null) return this.#refuse(peer, slot, entry.log, 0);
     if (run === null && s > log.end + 1) return this.#refuse(peer, slot, log.id, log.end);
@@ -137,6 +157,7 @@ export class Receiver {
     if (this.#run !== null) malformed('a run within a run');
     if (peer !== null && !this.#copies.slotExists(number)) malformed('no such slot');
     if (evicted !== undefined) this.#store.onEvictedElsewhere(number, evicted);
+    if (this.#acceptsHoles) this.#bridge(number, id, from, writer, now);
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
     if (log !== null && writer !== null) {

@@ -39,7 +39,8 @@ export class Disk {
   }
 
   restore(core: Core, now: number): void {
-    if (this.#journal !== null) this.restored = this.#journal.restore(core, now);
+    const isAlone = this.#members.read()?.members.length === 0;
+    if (this.#journal !== null) this.restored = this.#journal.restore(core, now, isAlone);
   }
 
   /** Corrects `restored` after shorter limits have removed some of it. */

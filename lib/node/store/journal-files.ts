@@ -136,11 +136,11 @@ export class JournalFiles implements JournalPort {
     return this.#watch.freeBytes;
   }
 
-  /** Loads the history of the previous process into a core that is starting. */
-  restore(core: Pick<Core, 'restore'>, now: number): Restored {
+  /** Loads the history of the previous process into a core that is starting. `isAlone`: it had no other members. */
+  restore(core: Pick<Core, 'restore'>, now: number, isAlone = false): Restored {
     // a node that starts over has had a core before
     this.#discardSnapshot();
-    const reader = new JournalReader(this.#directory, this.#files, this.#events.onWarning);
+    const reader = new JournalReader(this.#directory, this.#files, isAlone, this.#events.onWarning);
     const restored = core.restore(reader.records(), now, reader);
     this.#unreadable = reader.unreadable;
     if (restored.damaged > 0) {

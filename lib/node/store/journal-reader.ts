@@ -49,13 +49,23 @@ export class JournalReader {
   readonly #files: readonly StoredFile[];
   readonly #warn: (text: string, isAlarm: boolean) => void;
   readonly #converter = new Format1Converter();
+  /** Reading goes on after a damaged record. With other nodes it must not, because they only send what follows the end of a log. */
+  readonly #salvages: boolean;
   #damagedPlaces = 0;
   #hasLostRecords = false;
 
-  constructor(directory: string, files: readonly StoredFile[], warn: (text: string, isAlarm: boolean) => void) {
+  /** `isAlone`: the node has no other members. */
+  constructor(
+    directory: string,
+    files: readonly StoredFile[],
+    isAlone: boolean,
+    warn: (text: string, isAlarm: boolean) => void,
+  ) {
     this.#directory = directory;
     this.#files = files;
     this.#warn = warn;
+    // the order of the records in an import relies on those being refused that do not continue their log
+    this.#salvages = isAlone && files.every(({ kind }) => kind !== 'import');
   }
 
   get damagedPlaces(): number {
@@ -67,7 +77,11 @@ export class JournalReader {
     return this.#hasLostRecords;
   }
 
-  /** The oldest file first. Warns about a damaged record, and skips the rest of its file. */
+  get acceptsHoles(): boolean {
+    return this.#salvages && this.#hasLostRecords;
+  }
+
+  /** The oldest file first. Warns about damage. */
   *records(): Generator<Uint8Array> {
     this.#checkNothingIsMissing();
     yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
@@ -97,7 +111,7 @@ export class JournalReader {
   }
 
   #read(file: StoredFile): Generator<Uint8Array> {
-    return recordsOf(file.path, (damage) => this.#onDamage(file, damage), this.#converter);
+    return recordsOf(file.path, (damage) => this.#onDamage(file, damage), this.#converter, this.#salvages);
   }
 
   #onDamage(file: StoredFile, { path, offset, skippedBytes, kind }: Damage): void {

@@ -1,7 +1,7 @@
 /**
  * The format of records in a file: the length of the payload, the CRC-32 of that length, the CRC-32 of the payload, 4
  * bytes each in little-endian order, then the payload. The length's own checksum distinguishes a damaged length from a record
- * that was cut off. The first record is a header (header.ts). Reading ends at the first damaged record, because later ones
+ * that was cut off. The first record is a header (header.ts). Reading normally ends at the first damaged record, because later ones
  * may depend on it.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
@@ -69,12 +69,14 @@ export async function* recordsIn(pieces: AsyncIterable<Uint8Array>): AsyncGenera
 
 /**
  * Every record after the header, in the current format, each with its own copy of the bytes. Ends where the file is
- * torn or damaged. All files of a directory must share one `converter`.
+ * torn or damaged; with `skipsDamaged`, only if the length of the damaged record is unknown. All files of a directory must share one
+ * `converter`.
  */
 export function* recordsOf(
   path: string,
   onDamage: (damage: Damage) => void,
   converter = new Format1Converter(),
+  skipsDamaged = false,
 ): Generator<Uint8Array> {
   let fd: number;
   try {
@@ -90,9 +92,11 @@ export function* recordsOf(
       const { offset } = reader;
       const record = reader.next();
       if (record === 'end') return;
-      if (typeof record === 'string')
-        return onDamage({ path, offset, skippedBytes: reader.size - offset, kind: record });
-      if (header === null) {
+      if (typeof record === 'string') {
+        const goesOn = skipsDamaged && header !== null && reader.offset > offset;
+        onDamage({ path, offset, skippedBytes: (goesOn ? reader.offset : reader.size) - offset, kind: record });
+        if (!goesOn) return;
+      } else if (header === null) {
         header = parseHeader(record, path);
         if (header === null) return onDamage({ path, offset, skippedBytes: reader.size, kind: 'damaged' });
       } else if (header.records === null && isFormat1(record)) {
@@ -145,10 +149,9 @@ class RecordReader {
     if (length === 0 || length > LIMITS.diskRecordBytesMax) return 'damaged';
     if (left < PREFIX_BYTES + length) return 'torn';
     const payload = this.#peek(PREFIX_BYTES + length).subarray(PREFIX_BYTES);
-    if (crc32(payload) !== checksum) return 'damaged';
     this.#from += PREFIX_BYTES + length;
     this.offset += PREFIX_BYTES + length;
-    return payload;
+    return crc32(payload) === checksum ? payload : 'damaged';
   }
 
   /** The next `length` bytes, which the caller knows to be in the file. */
