@@ -55,4 +55,4 @@ groups:
         expr: "halod_disk_sync_seconds > 1"
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "halod_disk_sync_seconds: Duration of the last fsync. Investigate when above 1: the disk is too slow, and a power failure loses more than a second"}
+        annotations: {summary: "halod_disk_sync_seconds: Duration of the last fsync, or of one that has taken longer by now. Investigate when above 1: the disk is too slow, and a power failure loses more than a second"}
