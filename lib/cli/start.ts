@@ -80,7 +80,10 @@ function reloadOnHangup(node: Reloadable, running: NodeOptions, sources: OptionS
   onHangup(() => {
     // one at a time, so that a slow reload cannot bring back what a later one has removed
     last = last.then(async () => {
-      const changed = await reload(node, running, { readOptions, warn: (text) => reporter.warn(text) });
+      const changed = await reload(node, running, {
+        readOptions,
+        warn: (text) => reporter.warn(text, !cluster.isWorker),
+      });
       if (changed !== null) reporter.reportReloaded(changed);
     });
   });
@@ -144,11 +147,12 @@ class StartReporter {
       note(`${colour('yellow', 'warning', process.stderr)} ${escaped(text)}`);
   }
 
-  /** `changed`: the names of options. */
+  /** `changed`: the names of options. Like its warnings, a reload goes to stderr too, which is all that `halod cluster` shows. */
   reportReloaded(changed: readonly string[]): void {
     if (this.#isSilent) return;
     if (this.#json) printJson({ event: 'reloaded', changed });
-    else note(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
+    if (!this.#json || !cluster.isWorker)
+      note(`reloaded secrets and certificates; changed: ${changed.join(', ') || 'nothing'}`);
   }
 
   silence(): void {

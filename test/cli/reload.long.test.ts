@@ -110,7 +110,7 @@ test('SIGHUP reaches every node of halod cluster', async (t) => {
   const nodes = [await nextEvent(cluster, 'ready'), await nextEvent(cluster, 'ready')];
   await writeFile(file, NEW);
   cluster.kill('SIGHUP');
-  for (const _ of nodes) await nextEvent(cluster, 'reloaded');
+  await cluster.logged(/(?:node \d reloaded .*changed: api-key\n.*){2}/s);
   for (const { url } of nodes) t.deepEqual([await statusWith(url, OLD), await statusWith(url, NEW)], [401, 200]);
 });
 
