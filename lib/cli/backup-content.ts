@@ -1,4 +1,5 @@
 /** Measures history as a node would hold it, without keeping the messages. */
+import { STAMPS_PER_MS } from '../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../wire/entry-head.js';
 import { EntryReader } from '../wire/entry-reader.js';
 import { readFacts } from '../wire/push.js';
@@ -10,10 +11,12 @@ const HEAD_BYTES = 4;
 const BITS = 30;
 
 export interface ChannelContent {
-  entries: number;
+  messages: number;
   bytes: number;
   /** The time of the oldest entry, in ms since 1970. */
   oldest: number;
+  /** Some node has removed all entries up to this time. */
+  removedUpTo: number;
 }
 
 interface Tally extends ChannelContent {
@@ -53,9 +56,10 @@ export class BackupContent {
 
   #addFacts(bytes: Buffer, at: number): void {
     const facts = readFacts(bytes, at, lengthAt(bytes, at));
-    if (facts.type !== 'removed' || this.#channels.has(facts.channel)) return;
-    this.#tallyOf(facts.channel);
-    this.#memoryBytes += facts.producers.length * OVERHEAD.producer;
+    if (facts.type !== 'removed') return;
+    if (!this.#channels.has(facts.channel)) this.#memoryBytes += facts.producers.length * OVERHEAD.producer;
+    const tally = this.#tallyOf(facts.channel);
+    tally.removedUpTo = Math.max(tally.removedUpTo, facts.removedStamp / STAMPS_PER_MS);
   }
 
   #addEntry(entry: EntryReader, part: number): void {
@@ -69,9 +73,9 @@ export class BackupContent {
     const producer = `${entry.user} ${entry.publisher}`;
     this.#memoryBytes += entry.length + (entry.seq > 0 && producer !== tally.lastProducer ? OVERHEAD.producer : 0);
     tally.lastProducer = producer;
-    tally.entries++;
+    if (entry.isMessage) tally.messages++;
     tally.bytes += entry.length;
-    tally.oldest = Math.min(tally.oldest, entry.time);
+    tally.oldest = Math.min(tally.oldest, entry.stamp / STAMPS_PER_MS);
   }
 
   #addValue(tally: Tally, key: string, length: number): void {
@@ -94,7 +98,14 @@ export class BackupContent {
   #tallyOf(channel: string): Tally {
     const known = this.#channels.get(channel);
     if (known !== undefined) return known;
-    const tally = { entries: 0, bytes: 0, oldest: Number.POSITIVE_INFINITY, lastProducer: '', keys: null };
+    const tally = {
+      messages: 0,
+      bytes: 0,
+      oldest: Number.POSITIVE_INFINITY,
+      removedUpTo: 0,
+      lastProducer: '',
+      keys: null,
+    };
     this.#channels.set(channel, tally);
     this.#memoryBytes += OVERHEAD.channel + channel.length;
     return tally;

@@ -75,13 +75,14 @@ function incomplete(doubt: string, lacks: readonly LackingNode[]): CommandError 
 
 async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
   if (options.partial) return survey(options, true);
-  for (const end = performance.now() + SETTLE_MS; ; await pause(SURVEY_INTERVAL_MS)) {
-    const found = await survey(options, false);
-    if (found.doubt === null && found.isSettled) return found;
-    if (performance.now() < end) continue;
-    if (found.doubt === null) return found;
-    throw incomplete(found.doubt, found.lacks);
+  let found = await survey(options, false);
+  const end = performance.now() + SETTLE_MS;
+  while ((found.doubt !== null || !found.isSettled) && performance.now() < end) {
+    await pause(SURVEY_INTERVAL_MS);
+    found = await survey(options, false);
   }
+  if (found.doubt !== null) throw incomplete(found.doubt, found.lacks);
+  return found;
 }
 
 /** @throws CommandError before the end mark is written, unless the backup is whole or may be partial */

@@ -44,9 +44,7 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
   const base = highestOf(stated);
   const isKnown =
     stated.length > 0 && stated.every((each) => RETENTION_KEYS.every((key) => isDeepStrictEqual(each[key], base[key])));
-  // otherwise a channel exceeds its size only by messages that the cluster removed while its nodes were read one by one
-  const checksSizes = !isKnown || hasOtherHistory;
-  const { options, raised } = raiseRetention(base, content, { isKnown, checksSizes }, now);
+  const { options, raised } = raiseRetention(base, content, { isKnown, hasOtherHistory }, now);
   const needed = roundUp(content.memoryBytes * MEMORY_MARGIN, 16 * MiB);
   const historyMemory = Math.max(base.historyMemory, Math.min(needed, maxOf('historyMemory')));
   const reasons = [
@@ -59,7 +57,7 @@ export function optionsToKeep(content: BackupContent, origin: Origin, now: numbe
         'the command below keeps them for at least another hour',
     isKnown &&
       (raised.has('history') || raised.has('historyBytes')) &&
-      "the directory has more of some channels than the backup's cluster kept; the command below keeps that too",
+      "some channels are longer than their cluster's options allow; the command below keeps them whole",
     needed > base.historyMemory &&
       `the node holds all history until others have their share, and with a --history-memory of ${formatBytes(base.historyMemory)} ` +
         `it may drop the oldest messages; the command below gives it ${formatBytes(historyMemory)}, and its machine needs that memory`,
@@ -82,15 +80,15 @@ function highestOf(stated: readonly Partial<StorageOptions>[]): StorageOptions {
 function raiseRetention(
   base: StorageOptions,
   content: BackupContent,
-  { isKnown, checksSizes }: { readonly isKnown: boolean; readonly checksSizes: boolean },
+  { isKnown, hasOtherHistory }: { readonly isKnown: boolean; readonly hasOtherHistory: boolean },
   now: number,
 ): { readonly options: StorageOptions; readonly raised: Set<Limit | 'too-much'> } {
   const options: Mutable<StorageOptions> = { ...base };
   const rules = readChannelPatterns(base.channels).map((rule): Mutable<typeof rule> => ({ ...rule }));
   const raised = new Set<Limit | 'too-much'>();
-  for (const [name, { entries, bytes, oldest }] of content.channels) {
+  for (const [name, { messages, bytes, oldest, removedUpTo }] of content.channels) {
     const rule = rules.find(({ pattern }) => matches(pattern, name));
-    if (entries === 0 || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
+    if (bytes === 0 || rule?.history === 0 || name.startsWith(SOURCE_PREFIX)) continue;
     const raise = (limit: Limit, needed: number, wanted: number): void => {
       const key = OPTION_OF[limit];
       if (needed <= (rule?.[limit] ?? options[key])) return;
@@ -101,8 +99,9 @@ function raiseRetention(
     const age = now - oldest;
     if (isKnown) raise('historyAge', age + START_MS, roundUp(age + HOUR, HOUR));
     else raise('historyAge', age + DAY, roundUp(age + DAY, DAY));
-    if (!checksSizes) continue;
-    raise('history', entries, roundUp(entries + 1, 1_000));
+    // the nodes were read one by one, so the first may have sent messages that the last had removed
+    if (isKnown && !hasOtherHistory && oldest <= removedUpTo) continue;
+    raise('history', messages, roundUp(messages + 1, 1_000));
     raise('historyBytes', bytes, roundUp(bytes + 1, MiB));
   }
   return { options: { ...options, channels: writeChannelPatterns(rules) }, raised };

@@ -104,8 +104,8 @@ for (const [what, make] of Object.entries(SHAPES)) {
 test('the options of a backup are kept, and only raised for what they would drop', async (t) => {
   const node = await filledNode(t, [...times(1_200, () => ({})), { channel: 'log:1', data: 1 }]);
   const content = await contentOf(node);
-  const choose = (stated: object[], afterMs = 0, hasOtherHistory = false) =>
-    optionsToKeep(content, { stated, hasOtherHistory }, Date.now() + afterMs);
+  const choose = (stated: object[], afterMs = 0) =>
+    optionsToKeep(content, { stated, hasOtherHistory: false }, Date.now() + afterMs);
   const ample = statedBy({ history: 5_000, copies: 1, channels: { 'log:*': { historyAge: '2d', keyAge: 90 } } });
   t.deepEqual(choose([ample, ample]), { options: ample, reasons: [] });
   t.like(choose([ample], 3 * DAY), {
@@ -113,11 +113,25 @@ test('the options of a backup are kept, and only raised for what they would drop
   });
   t.like(choose([]).options, { history: 2_000, historyAgeMs: 2 * DAY }, 'a backup of an earlier release');
   t.like(choose([statedBy({}), ample]).options, { history: 5_000, channels: ample.channels }, 'nodes that disagree');
-  t.is(choose([statedBy({})], 0, true).options.history, 2_000, 'a directory with more');
+  t.is(choose([statedBy({})]).options.history, 2_000, 'a node that held more than it stated');
   t.regex(choose([ample], 400 * DAY).reasons.join(), /will be dropped/);
   const { options, reasons } = choose([{ ...ample, historyMemory: 1_000 }]);
   t.is(options.historyMemory, 16 * MiB);
   t.regex(reasons.join(), /--history-memory/);
+});
+
+test('messages that were removed while the nodes were read raise no limit, but those of the directory do', async (t) => {
+  const node = await filledNode(
+    t,
+    times(10, () => ({})),
+    { history: 10 },
+  );
+  const content = await contentOf(node);
+  await node.publish('room', 'later');
+  for (const record of (await recordsAt(node)).slice(1, -1)) content.add(record);
+  const historyWith = (hasOtherHistory: boolean): number =>
+    optionsToKeep(content, { stated: [statedBy({ history: 10 })], hasOtherHistory }, Date.now()).options.history;
+  t.deepEqual([historyWith(false), historyWith(true)], [10, 1_000]);
 });
 
 test('the command to add a node repeats all that decides what is kept, and no secret', (t) => {

@@ -13,8 +13,7 @@ import { frameOf } from '../store/records.js';
 /** Nodes that fail within this time of each other may have left the cluster no time to copy what they had. */
 const FAILED_TOGETHER_MS = 60_000;
 
-export async function sendBackup(response: ServerResponse, context: NodeContext): Promise<void> {
-  const { core, options } = context;
+export async function sendBackup(response: ServerResponse, { core, options, settings }: NodeContext): Promise<void> {
   const { id } = core.channels.copies.self;
   const lost = lostNodes(core, options.copies);
   const source = { id, isHandingOver: isHandingOver(core), whenShort: options.whenShort, lost };
@@ -29,7 +28,8 @@ export async function sendBackup(response: ServerResponse, context: NodeContext)
   }
   const others = core.membership.members().filter((member) => member.id !== id && member.state !== 'left');
   const lacks = [...others.map(({ id, record }) => ({ id, url: record.url, reason: 'was not asked' })), ...lost];
-  const stated = { options: [storageOptionsOf(options)], revocations: core.revocations.all };
+  const inForce = storageOptionsOf({ ...options, ...settings.retentionOptions() });
+  const stated = { options: [inForce], revocations: core.revocations.all };
   response.end(frameOf(endMarkOf({ lacks, isWhole: lacks.length === 0, ...stated })));
 }
 
