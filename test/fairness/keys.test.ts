@@ -16,6 +16,13 @@ test('a user alone fills three quarters of the memory for keys, and the app the 
   t.deepEqual(percents, [75, 100]);
 });
 
+test('the operator is warned when one user has taken all that a user may', (t) => {
+  const cluster = new CrowdedCluster();
+  cluster.fillKeys('eve');
+  cluster.run(2_000);
+  t.regex(cluster.nodes[0]!.warnings.join(), /keys take 75 % of their memory/);
+});
+
 test('a refused user can rewrite, shrink and remove keys, and then set new ones', (t) => {
   const cluster = new CrowdedCluster(3);
   const set = (key: string, data: unknown): string => codeOf(cluster.set(key, data, { user: 'eve' }));

@@ -21,7 +21,9 @@ import { ValueBudget } from './value-budget.js';
 const VALUES_SHARE = 1 / 2;
 /** Tombstones may take this share. Beyond it, some are forgotten early. */
 const TOMBSTONES_SHARE = 1 / 8;
-/** The operator is warned when the values, or the keys of a channel, reach this share of their limit. */
+/** The operator is warned when the values take this share of their memory, which is a little before a user can be refused. */
+const WARNED_MEMORY_SHARE = 0.7;
+/** The same for the number of keys in a channel. */
 const NEARLY_FULL_SHARE = 3 / 4;
 /** A lower limit on the keys of a channel is probably meant to be reached. */
 const WARNED_KEYS_MIN = 100;
@@ -95,7 +97,7 @@ export class KeyStore {
   }
 
   get isNearlyFull(): boolean {
-    return this.reservedBytes >= this.reservedBytesMax * NEARLY_FULL_SHARE;
+    return this.reservedBytes >= this.reservedBytesMax * WARNED_MEMORY_SHARE;
   }
 
   /** The channels in which groups of workers are stored. */

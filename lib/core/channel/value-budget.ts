@@ -57,6 +57,8 @@ export class ValueBudget {
 
   /** A key has a new newest entry, or none. `growth` includes what its channel takes. */
   replace(before: Newest | undefined, after: Newest | undefined, growth: number): void {
+    // the usual case: a user sets a key again, and its size stays the same
+    if (growth === 0 && before?.user === after?.user) return;
     const freedExcess = before === undefined ? 0 : this.release(before, -growth);
     this.#bytes -= freedExcess;
     const added = growth + freedExcess;
