@@ -32,10 +32,10 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "halod_internal_errors_total: Unexpected errors, each of which closed a connection. Investigate when it is above 0: please report the stack"}
       - alert: HalodKeysNearlyFull
-        expr: "halod_keys_memory_ratio > 0.75"
+        expr: "halod_keys_memory_ratio > 0.7"
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; at 1, new keys are refused. Investigate when above 0.75: remove keys, give them a keyAge, or raise --history-memory"}
+        annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys. Investigate when above 0.7: remove keys, give them a keyAge, or raise --history-memory"}
       - alert: HalodGroupBehind
         expr: "max by (group) (halod_group_lag) > 500"
         for: 10m

@@ -221,7 +221,7 @@ export class KeyUpkeep {
     const percent = Math.round((100 * keys.reservedBytes) / keys.reservedBytesMax);
     if (keys.isNearlyFull)
       this.#ports.warn?.(
-        `keys take ${percent} % of their memory, which is half of --history-memory, and at 100 % new ones are refused with keys-full; ${remedy} it`,
+        `keys take ${percent} % of their memory, which is half of --history-memory, and new ones are refused with keys-full: from 75 % those of the heaviest users, and at 100 % all; ${remedy} it`,
       );
     else if (fullest !== undefined)
       this.#ports.warn?.(

@@ -161,7 +161,7 @@ export class Metrics {
     const keys = gauge('halod_keys', 'Keys with a value on this node, copies included');
     const keysMemory = gauge(
       'halod_keys_memory_ratio',
-      'Share of the memory for keys that their values take; at 1, new keys are refused',
+      'Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys',
     );
     const members = gauge('halod_members', 'Nodes of the cluster as this node sees them, by state', ['state']);
     const wanted = gauge(
