@@ -59,21 +59,16 @@ testWithHistory('the package has the whole manual and all examples, except those
 });
 
 test('Docker gets the sources, and no stray file', async (t) => {
-  const [first, ...exceptions] = (await readFile(join(ROOT, '.dockerignore'), 'utf8')).match(/^[^#\n].*/gm)!;
-  t.is(first, '*');
-  // an exception for a folder lets in all that it holds
-  const allowed = exceptions.map((line) => {
-    const pattern = line.replace(
-      /^!|\*\*\/|[*.]/g,
-      (part) => ({ '**/': '(.*/)?', '*': '[^/]*', '.': '\\.' })[part] ?? '',
-    );
-    return new RegExp(`^${pattern}(/|$)`);
-  });
+  const lines = (await readFile(join(ROOT, '.dockerignore'), 'utf8')).match(/^[^#\n].*/gm)!;
+  const parts: Record<string, string> = { '!': '', '**/': '(.*/)?', '*': '[^/]*', '.': '\\.' };
+  // a line also matches all that a folder holds, and the last matching line decides
+  const matches = (line: string, path: string): boolean =>
+    new RegExp(`^${line.replace(/^!|\*\*\/|[*.]/g, (part) => parts[part]!)}(/|$)`).test(path);
+  const isSent = (path: string): boolean => lines.findLast((line) => matches(line, path))?.startsWith('!') ?? true;
   const sources = ['package-lock.json', 'lib/index.ts', 'lib/cli/main.ts', 'lib/console/assets/index.html'];
-  t.deepEqual(
-    [...sources, ...STRAY].filter((path) => allowed.some((pattern) => pattern.test(path))),
-    sources,
-  );
+  t.deepEqual(sources.filter(isSent), sources);
+  // in lib, a file without an extension cannot be told from a folder; it reaches the build, but not the package
+  t.deepEqual(STRAY.filter(isSent), ['lib/api', 'lib/data/history-1']);
 });
 
 testWithHistory('git ignores what the recipes write', (t) => {
