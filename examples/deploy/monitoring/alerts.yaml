@@ -32,7 +32,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "halod_internal_errors_total: Unexpected errors, each of which closed a connection. Investigate when it is above 0: please report the stack"}
       - alert: HalodKeysNearlyFull
-        expr: "halod_keys_memory_ratio > 0.7"
+        expr: "halod_keys_memory_ratio > 0.75"
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "halod_keys_memory_ratio: Share of the memory for keys that their values take; from 0.75 the heaviest users are refused, and at 1 all new keys. Investigate when above 0.7: remove keys, give them a keyAge, or raise --history-memory"}
@@ -51,6 +51,16 @@ groups:
         for: 0m
         labels: {severity: warning}
         annotations: {summary: "halod_group_set_aside_total: Messages of the group that kept failing, and were set aside. Investigate when it grows: read them in the channel #failed:NAME"}
+      - alert: HalodDiskMayFill
+        expr: "halod_disk_free_bytes < halod_disk_budget_bytes - halod_disk_bytes"
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "halod_disk_free_bytes: Free space on the disk of --data; NaN if it is not known. Investigate when it is below the budget minus halod_disk_bytes: the disk may fill, and a node that cannot write stops"}
+      - alert: HalodSettingsDiffer
+        expr: "max by (setting) (halod_settings_differ) > 0"
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "halod_settings_differ: Live members that differ from this node in a setting. Investigate when above 0 for longer than a rolling restart takes: the log names the node"}
       - alert: HalodDiskSlow
         expr: "halod_disk_sync_seconds > 1"
         for: 2m

@@ -49,6 +49,15 @@ const ALERTS: readonly (readonly [
     '0m',
     'warning',
   ],
+  [
+    'HalodDiskMayFill',
+    'halod_disk_free_bytes',
+    'halod_disk_free_bytes < halod_disk_budget_bytes - halod_disk_bytes',
+    '5m',
+    'warning',
+  ],
+  // settings also differ during a rolling restart that changes them
+  ['HalodSettingsDiffer', 'halod_settings_differ', 'max by (setting) (halod_settings_differ) > 0', '15m', 'warning'],
   ['HalodDiskSlow', 'halod_disk_sync_seconds', 'halod_disk_sync_seconds > 1', '2m', 'warning'],
 ];
 
