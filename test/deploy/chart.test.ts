@@ -153,8 +153,8 @@ testWithHelm('volumes and memory follow from the options, unless the values ask 
   // earlier releases made volumes of 1Gi, and Kubernetes refuses an upgrade that changes the size
   t.is(await sizesWith(), `1Gi 2Gi ${memory}Mi`);
   for (const size of ['1GiB', '1g', '1024 Mi', '1073741824', '1.073 GB'])
-    t.is(await sizesWith(`options.history-memory=${size}`), '4Gi 5Gi 4760Mi', size);
-  t.is(await sizesWith('extraArgs={--history-memory,1GiB}'), '4Gi 5Gi 4760Mi');
+    t.is(await sizesWith(`options.history-memory=${size}`), '3Gi 5Gi 4760Mi', size);
+  t.is(await sizesWith('extraArgs={--history-memory,1GiB}'), '3Gi 5Gi 4760Mi');
   t.is(await sizesWith('options.workers=2'), '2Gi 4Gi 3376Mi');
   t.is(await sizesWith('persistence.size=10G', 'resources.limits.memory=1Gi'), '10G 1Gi 1Gi');
   t.is(await sizesWith('resources.requests.memory=3Gi'), '1Gi 3Gi 3Gi');
@@ -162,7 +162,7 @@ testWithHelm('volumes and memory follow from the options, unless the values ask 
 
 testWithHelm('an upgrade keeps the size of the volumes, and refuses a history that would outgrow them', async (t) => {
   const larger = ['--set', 'options.history-memory=1GiB'];
-  await t.throwsAsync(render(...(await installed(t, 3)), ...larger), { message: /needs volumes of 3200Mi/ });
+  await t.throwsAsync(render(...(await installed(t, 3)), ...larger), { message: /needs volumes of 2880Mi/ });
   t.regex(await render(...(await installed(t, 3, ['--history-memory=1GiB'])), ...larger), /storage: 1Gi/);
 });
 

@@ -27,7 +27,7 @@ maintenance: false
 
 persistence:
   enabled: true                 # if false, a recreated pod is a new node and fetches its history from the others
-  size: 1Gi                     # a minimum: new volumes get at least 3 × history-memory + 128Mi
+  size: 1Gi                     # a minimum: new volumes get at least 2.75 × history-memory + 64Mi
   storageClass: ''
 
 service:

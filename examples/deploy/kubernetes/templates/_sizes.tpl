@@ -11,7 +11,7 @@
 {{- /* The MiB of disk for these arguments. A directory needs 2.5 times --history-memory; the rest is for the file system. */}}
 {{- define "halod.diskNeeded" -}}
 {{- $history := include "halod.mebibytes" (list (include "halod.option" (list . "history-memory")) 1024) }}
-{{- add 128 (mul 3 $history (include "halod.option" (list . "workers"))) }}
+{{- addf 64 (mulf 2.75 $history (include "halod.option" (list . "workers"))) | ceil | int }}
 {{- end }}
 
 {{- /* The size for new volumes. */}}
