@@ -1,6 +1,5 @@
 /**
- * `halod backup`: writes the history of every node to one file, in the format of a node's data directory, and then an end mark. A
- * message that several nodes hold appears several times. That is harmless: duplicates are merged when the file is read.
+ * `halod backup`: writes the history of all nodes to one file, in the format of a node's data directory, and then an end mark.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -8,12 +7,15 @@ import { existsSync, fstatSync, fsyncSync, realpathSync, rmSync, statSync, write
 import { open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { partsOfSlots } from '../core/channel/journal-layout.js';
 import { joinRevocations } from '../node/auth/revocation-file.js';
 import { type EndMark, endMarkOf, type LackingNode } from '../node/store/backup-file.js';
 import { syncToDisk } from '../node/store/directory.js';
 import { headerOf } from '../node/store/header.js';
 import { Format1Converter } from '../node/store/legacy.js';
 import { frameOf } from '../node/store/records.js';
+import type { Slot } from '../wire/ids.js';
+import { BackupMerger } from './backup-merger.js';
 import { hasChanged, type ReachedNode, reasonOf, type Survey, survey } from './backup-survey.js';
 import { CommandError, UsageError } from './failure.js';
 import { NodeBackup } from './node-backup.js';
@@ -28,6 +30,12 @@ const STDOUT = 1;
 
 type BackupOptions = CommonOptions & { readonly partial?: true };
 type Write = (bytes: Uint8Array) => Promise<void>;
+
+interface NodeRead {
+  readonly node: ReachedNode;
+  /** Absent for all slots. */
+  readonly includes?: (slot: Slot) => boolean;
+}
 
 export async function runBackup(file: string, options: BackupOptions): Promise<void> {
   const found = await surveyWhenSettled(options);
@@ -87,15 +95,19 @@ async function surveyWhenSettled(options: BackupOptions): Promise<Survey> {
 
 /** @throws CommandError before the end mark is written, unless the backup is whole or may be partial */
 async function writeBackup(found: Survey, { partial }: BackupOptions, write: Write): Promise<EndMark> {
-  const { cluster, reached } = found;
+  const { cluster } = found;
   await write(headerOf(cluster));
   const converter = new Format1Converter();
   const ends = new Map<string, EndMark | null>();
   const unread = new Map<string, LackingNode>();
-  // what a node is handing over is read before the nodes that receive it, or it could pass from one to the other unseen
-  for (const node of [...reached.filter(({ source }) => source?.isHandingOver), ...reached]) {
+  const merger = new BackupMerger();
+  for (const { node, includes } of readsOf(found)) {
+    const writeNew = async (record: Uint8Array): Promise<void> => {
+      const news = merger.newPartsOf(includes === undefined ? record : partsOfSlots(record, includes));
+      if (news.length > 0) await write(news);
+    };
     try {
-      ends.set(node.id, await copyNode(node, write, converter));
+      ends.set(node.id, await copyNode(node, writeNew, converter));
     } catch (error) {
       unread.set(node.id, { id: node.id, url: node.target.node, reason: reasonOf(error) });
       if (!partial) break;
@@ -116,6 +128,17 @@ async function writeBackup(found: Survey, { partial }: BackupOptions, write: Wri
   };
   await write(endMarkOf(end));
   return end;
+}
+
+/**
+ * The nodes in the order in which they are read. Owners go first with their own slots, because a copy may have evicted more, and only
+ * what follows the first node's entries is added. What a node is handing over is read before the nodes that receive it, or it could
+ * pass from one to the other unseen.
+ */
+function readsOf({ cluster: { nodes, owners }, reached }: Survey): NodeRead[] {
+  const ofOwners = reached.map((node) => ({ node, includes: (slot: Slot) => nodes[owners[slot]!]?.id === node.id }));
+  const whole = [...reached.filter(({ source }) => source?.isHandingOver), ...reached].map((node) => ({ node }));
+  return reached.length === 1 ? whole : [...ofOwners, ...whole];
 }
 
 async function copyNode(node: ReachedNode, write: Write, converter: Format1Converter): Promise<EndMark | null> {

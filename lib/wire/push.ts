@@ -275,8 +275,8 @@ class PartReader extends ByteReader {
   }
 }
 
-/** The slot that a part belongs to; undefined for survivors and notes. Malformed bytes give some number. */
-export function slotOfPart(bytes: Buffer, start: number): Slot | undefined {
+/** The slot that a part belongs to. Survivors belong to that of the `next` part, and notes to `all`. Malformed bytes give some number. */
+export function slotOfPart(bytes: Buffer, start: number): Slot | 'next' | 'all' {
   const part = partAt(bytes, start);
   if (part === PART.entry || part === PART.kept) {
     let at = start + BACK_AT;
@@ -284,7 +284,8 @@ export function slotOfPart(bytes: Buffer, start: number): Slot | undefined {
     return bytes[at]! | (bytes[at + 1]! << 8);
   }
   const facts = part === PART.removed ? bytes[start]! & FACTS_MASK : FACTS.removed;
-  if (facts === FACTS.survivors || facts === FACTS.notes) return undefined;
+  if (facts === FACTS.survivors) return 'next';
+  if (facts === FACTS.notes) return 'all';
   let slot = 0;
   for (let at = start + HEAD_BYTES, shift = 0; shift <= 14; at++, shift += 7) {
     slot |= (bytes[at]! & 0x7f) << shift;

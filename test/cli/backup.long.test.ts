@@ -79,6 +79,24 @@ test('a backup restores the messages of a lost cluster, with their ids, times an
   t.deepEqual(await readAll(second), before, 'the first node hands over the history of a slot with the slot');
 });
 
+test('a backup has each message and value once, although three nodes hold it', async (t) => {
+  const nodes = await startCluster(t, 3, { history: 1 });
+  for (const channel of CHANNELS) {
+    await nodes[0]!.publish(channel, `value of ${channel}.`, { key: 'topic' });
+    await nodes[0]!.publish(channel, `message of ${channel}.`);
+  }
+  const file = join(await makeDirectory(t), 'backup');
+  t.like(await run(['backup', file, '--node', nodes[1]!.url]), { code: 0, stderr: '' });
+  const text = await readFile(file, 'utf8');
+  const counts = CHANNELS.flatMap((name) =>
+    ['value', 'message'].map((what) => text.split(`${what} of ${name}.`).length - 1),
+  );
+  t.deepEqual(new Set(counts), new Set([1]));
+  const restored = await restoredNode(t, file);
+  for (const name of CHANNELS)
+    t.deepEqual((await call(restored, `/v1/state/${name}`)).body.state, { topic: `value of ${name}.` });
+});
+
 test('restore refuses a file that is not a backup, and the directory of a running node', async (t) => {
   const directory = await makeDirectory(t);
   const [wrong, file, data] = ['wrong', 'backup', 'data'].map((name) => join(directory, name)) as [

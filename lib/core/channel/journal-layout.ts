@@ -54,23 +54,26 @@ export function* currentRecords<F extends JournalFile>(
   for (const file of files) {
     if (obsolete.has(file)) continue;
     const isReplaced = snapshots.map((number) => file.kind === 'log' && number > file.number);
-    if (!isReplaced.includes(true)) yield* read(file);
-    else for (const record of read(file)) yield* withoutShards(record, isReplaced);
+    const isCurrent = (slot: Slot): boolean => !isReplaced[shardOf(slot)];
+    const isWhole = !isReplaced.includes(true);
+    for (const record of read(file)) {
+      const current = isWhole ? record : partsOfSlots(record, isCurrent);
+      if (current.length > 0) yield current;
+    }
   }
 }
 
-/** Yields what is left of the record, if anything. */
-function* withoutShards(record: Uint8Array, isReplaced: readonly boolean[]): Generator<Uint8Array> {
+/** What the record has of these slots, and its notes. The result may be empty. */
+export function partsOfSlots(record: Uint8Array, includes: (slot: Slot) => boolean): Uint8Array {
   const bytes = bufferOver(record);
   const kept = new Pieces();
   for (let at = 0, from = 0; at < bytes.length; ) {
     const slot = slotOfPart(bytes, at);
     // a malformed length is left for `Receiver` to report
     at = Math.min(bytes.length, at + (lengthAt(bytes, at) || bytes.length));
-    // survivors stay or go with their census, which follows them; notes are in every snapshot
-    if (slot === undefined && at < bytes.length) continue;
-    if (slot === undefined || !isReplaced[shardOf(slot)]) kept.addBytes(bytes, from, at);
+    if (slot === 'next' && at < bytes.length) continue;
+    if (typeof slot === 'string' || includes(slot)) kept.addBytes(bytes, from, at);
     from = at;
   }
-  if (kept.length > 0) yield kept.take();
+  return kept.take();
 }
