@@ -8,7 +8,7 @@ import { times } from './row.js';
 
 export const MEMORY = 1_000_000;
 
-export type Fields = Partial<Omit<NewMessage, 'data'>> & { readonly data?: unknown };
+export type MessageFields = Partial<Omit<NewMessage, 'data'>> & { readonly data?: unknown };
 
 export class CrowdedCluster extends PatternCluster {
   constructor(count = 1, channels: Partial<ChannelsOptions> = {}) {
@@ -16,12 +16,16 @@ export class CrowdedCluster extends PatternCluster {
   }
 
   /** Does not wait for the answer. */
-  begin(user: string, { data = 1, ...fields }: Fields, node = this.live[0]!): { result: AppendResult | undefined } {
+  begin(
+    user: string,
+    { data = 1, ...fields }: MessageFields,
+    node = this.live[0]!,
+  ): { result: AppendResult | undefined } {
     return this.publish(node, 'room', data, undefined, undefined, { user, ...fields });
   }
 
   /** Publishes `count` messages, 50 in each turn, and returns how many were stored. */
-  flood(user: string, count: number, fieldsOf: (i: number) => Fields): number {
+  flood(user: string, count: number, fieldsOf: (i: number) => MessageFields): number {
     let stored = 0;
     for (let from = 0; from < count; from += 50) {
       const turn = times(Math.min(50, count - from), (i) => this.begin(user, fieldsOf(from + i)));
@@ -32,7 +36,7 @@ export class CrowdedCluster extends PatternCluster {
   }
 
   /** Sets large keys and then small ones, as many as the user may. */
-  fillKeys(user: string, fieldsOf: (i: number) => Fields = () => ({})): void {
+  fillKeys(user: string, fieldsOf: (i: number) => MessageFields = () => ({})): void {
     this.flood(user, 200, (i) => ({ key: `large${i}${user.length}`, data: 'x'.repeat(10_000), ...fieldsOf(i) }));
     this.flood(user, 200, (i) => ({ key: `small${i}${user.length}`, ...fieldsOf(i) }));
   }

@@ -9,7 +9,7 @@ export interface Served {
   readonly app: boolean;
 }
 
-export type Row = readonly [store: string, fill: (t: ExecutionContext) => Served | Promise<Served>];
+export type StoreRow = readonly [store: string, fill: (t: ExecutionContext) => Served | Promise<Served>];
 
 /** Asks about each of the three in turn. The app's user is ''. */
 export function servedBy(isServed: (user: string) => boolean): Served {

@@ -2,8 +2,8 @@
 import type { ChannelsOptions } from '../../lib/core/channel/options.js';
 import { KnownIds } from '../../lib/core/memory/known-ids.js';
 import { ANONYMOUS } from '../../lib/wire/entry.js';
-import { CrowdedCluster, type Fields, MEMORY } from './crowded-cluster.js';
-import { lowered, type Row, type Served, servedBy, times } from './row.js';
+import { CrowdedCluster, MEMORY, type MessageFields } from './crowded-cluster.js';
+import { lowered, type Served, type StoreRow, servedBy, times } from './row.js';
 
 const LONG = 'x'.repeat(10_000);
 const KEEPS_NOTHING = { pattern: 'brief*', history: { messages: 0, bytes: 1e6, ageMs: 1e6 }, hasPresence: true };
@@ -20,7 +20,7 @@ function afterFlood(flood: (cluster: CrowdedCluster) => void, options: Partial<C
   return { eve: !(wasFull && isWithinLimit), bob: hasMessage('bob'), app: hasMessage('') };
 }
 
-function afterKeys(fieldsOf: (i: number) => Fields, cluster = new CrowdedCluster(), user = 'eve'): Served {
+function afterKeys(fieldsOf: (i: number) => MessageFields, cluster = new CrowdedCluster(), user = 'eve'): Served {
   cluster.fillKeys(user, fieldsOf);
   return { ...servedWithGroup(cluster), eve: cluster.setsKeys(user) };
 }
@@ -30,9 +30,9 @@ function servedWithGroup(cluster: CrowdedCluster): Served {
   return servedBy((user) => cluster.setsKeys(user));
 }
 
-const spread = (i: number): Fields => ({ channel: `room${i}` });
+const spread = (i: number): MessageFields => ({ channel: `room${i}` });
 
-export const ROWS_OF_CHANNELS: readonly Row[] = [
+export const ROWS_OF_CHANNELS: readonly StoreRow[] = [
   ['history', () => afterFlood((cluster) => cluster.flood('eve', 300, (i) => ({ ...spread(i % 10), data: LONG })))],
   ['channels with one short message', () => afterFlood((cluster) => cluster.flood('eve', 4_000, spread))],
   ['empty channels', () => afterFlood((cluster) => cluster.flood('eve', 4_000, (i) => ({ channel: `brief${i}` })))],

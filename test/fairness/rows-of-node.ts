@@ -14,7 +14,7 @@ import { Stats } from '../../lib/node/stats.js';
 import { ClientBacklogs } from '../../lib/node/transports/backlog.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import { call, post, startNode, TestSocket, until } from '../node/running.js';
-import { lowered, type Row, servedBy, servedLaterBy, times } from './row.js';
+import { lowered, type StoreRow, servedBy, servedLaterBy, times } from './row.js';
 
 const APP_URL = 'http://127.0.0.1/app';
 const LONG = 'x'.repeat(60_000);
@@ -75,7 +75,7 @@ function opensSocket(t: ExecutionContext, path: string) {
   };
 }
 
-export const ROWS_OF_NODE: readonly Row[] = [
+export const ROWS_OF_NODE: readonly StoreRow[] = [
   ['connections', (t) => afterConnections(t, opensSocket(t, '/v1/ws'))],
   ['sockets to services', (t) => afterConnections(t, opensSocket(t, '/v1/socket/echo'))],
   [

@@ -5,16 +5,16 @@ import type { LogId } from '../../lib/wire/ids.js';
 import { LIMITS } from '../../lib/wire/limits.js';
 import type { TestNode } from '../core/cluster.js';
 import { matching } from '../patterns/cluster.js';
-import { CrowdedCluster, type Fields } from './crowded-cluster.js';
-import { lowered, type Row, type Served, servedBy, times } from './row.js';
+import { CrowdedCluster, type MessageFields } from './crowded-cluster.js';
+import { lowered, type Served, type StoreRow, servedBy, times } from './row.js';
 
 /** All publishes come in one turn, so none is answered unless it is refused. */
-function afterBurst(cluster: CrowdedCluster, count: number, fields: Fields, node: TestNode): Served {
+function afterBurst(cluster: CrowdedCluster, count: number, fields: MessageFields, node: TestNode): Served {
   for (let i = 0; i < count; i++) cluster.begin('eve', fields, node);
   return servedBy((user) => cluster.begin(user, fields, node).result === undefined);
 }
 
-export const ROWS_OF_QUEUES: readonly Row[] = [
+export const ROWS_OF_QUEUES: readonly StoreRow[] = [
   [
     'publishes on their way to the owner',
     () => {

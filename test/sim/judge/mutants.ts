@@ -84,8 +84,8 @@ export const JUDGE_MUTANTS: readonly JudgeMutant[] = [
     seeds: [38],
   },
   {
-    name: 'a journal with deleted text is not rewritten',
-    edit: inChannel('journal', 'hasDeleted || ', ''),
+    name: 'a journal with deleted text is not compacted',
+    edit: inChannel('compaction', 'if (hasDeleted || (', 'if (('),
     seeds: [11, 12],
   },
   {
