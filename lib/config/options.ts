@@ -264,7 +264,7 @@ const CLUSTER_OPTIONS = [
     placeholder: 'NAME',
     kind: text(LIMITS.zoneBytesMax),
     default: '',
-    help: 'location of this node, such as a data centre; copies of a slot are placed in different zones if possible',
+    help: 'location of this node, such as a data centre; a message is in two zones before it is acknowledged, while another zone can be reached',
   }),
   option('preset', {
     placeholder: 'NAME',

@@ -79,6 +79,8 @@ const FROM_SOURCES: readonly (readonly [name: string, help: string, from: (statu
 export const METRIC_NAMES: readonly string[] = [
   ...new Set([...COUNTERS, ...FROM_CHANNELS, ...FROM_SOURCES, ...GROUP_METRICS].map(([name]) => name)),
   'halod_disk_bytes',
+  'halod_disk_budget_bytes',
+  'halod_disk_free_bytes',
   'halod_disk_sync_seconds',
   'halod_sockets',
   'halod_connections',
