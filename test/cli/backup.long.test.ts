@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import test, { type ExecutionContext } from 'ava';
+import { freePort } from '../../bench/harness/servers.js';
 import type { Node } from '../../lib/node/node.js';
 import { frameOf } from '../../lib/node/store/records.js';
 import { testWithBash } from '../needs.js';
@@ -136,6 +137,18 @@ for (const [count, down, options] of [
     t.regex(stdout, new RegExp(`missing: node ${dead[0]!.id}.*the backup is partial`, 's'));
   });
 }
+
+test('a node that has not found its cluster gives no backup', async (t) => {
+  const [own, seed] = [await freePort(), await freePort()];
+  const node = start(['start', '--port', `${own}`, '--seed', `127.0.0.1:${seed}`]);
+  t.teardown(() => node.kill('SIGKILL'));
+  await node.logged(/connection refused/);
+  const file = await lastGoodFile(t);
+  const { code, stderr } = await run(['backup', file, '--node', `:${own}`]);
+  t.is(code, 1);
+  t.regex(stderr, /has not found its cluster/);
+  await assertUntouched(t, file);
+});
 
 test.serial('with one of three nodes down a backup is whole, and names that node', async (t) => {
   const nodes = await startCluster(t, 3, { copies: 2 });

@@ -9,7 +9,7 @@ import { optionsToKeep } from '../../lib/cli/restore-options.js';
 import { addOneCommand } from '../../lib/cli/start-command.js';
 import { completeOptions } from '../../lib/config/complete.js';
 import { DAY, MiB } from '../../lib/config/kinds.js';
-import { DEFAULTS, type GivenOptions } from '../../lib/config/options.js';
+import type { GivenOptions } from '../../lib/config/options.js';
 import { storageOptionsOf } from '../../lib/config/storage-options.js';
 import { lostNodes } from '../../lib/node/http/backup.js';
 import type { Node } from '../../lib/node/node.js';
@@ -138,9 +138,9 @@ test('the command to add a node repeats all that decides what is kept, and no se
   const channels = { "it's:*": { history: 7, schema: { '~standard': { validate: () => ({}) } } } };
   const given = { history: 5_000, historyAge: '7d', channels, apiKey: 'k'.repeat(32), data: '/no/such folder/' };
   t.is(
-    addOneCommand(completeOptions({ ...given, historyMemory: 2 * DEFAULTS.historyMemory }), 'http://[::1]:7400'),
+    addOneCommand(completeOptions({ ...given, historyMemory: 512 * MiB, fsync: 'always' }), 'http://[::1]:7400'),
     `halod start --port 0 --seed '[::1]:7400' --history 5000 --history-age 7d --channels '{"it'\\''s:*":{"history":7}}' ` +
-      "--history-memory 512MiB --data '/no/such folder-2'",
+      "--history-memory 512MiB --data '/no/such folder-2' --fsync always",
   );
 });
 
