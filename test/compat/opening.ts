@@ -11,7 +11,7 @@ import { readHeader } from '../../lib/node/store/records.js';
 import { run } from '../cli/running.js';
 import { findProgram, testsThatNeed } from '../needs.js';
 import { until } from '../node/running.js';
-import { assertHolds, assertRevoked, openStored, type Unpacked, unpack } from './stored.js';
+import { assertHolds, assertRevoked, openStored, type StoredSet, type Unpacked, unpack } from './stored.js';
 
 export const testWithTar = testsThatNeed(findProgram('tar'), 'install tar');
 
@@ -48,12 +48,19 @@ export function testClusterAndBackup(archive: string): void {
       t.like(nodes[i], { id, restored: { damaged: 0 } });
     }
     await until(() => new Set(nodes.map((node) => node.core.cluster().iteration)).size === 1, 'one table');
+    // old directories do not state their retention, so a node keeps more until it has heard that of all members
+    await until(() => nodes.every((node) => hasOwnLimits(node, set)), 'the limits of the cluster');
     for (const node of nodes) await assertHolds(t, node, set);
     // a backup joins the copies of all nodes, which contradict each other unless all were converted alike
     const backup = join(stored.folder, 'cluster.backup');
     t.like(await run(['backup', backup, '--node', nodes[0]!.url]), { code: 0 });
     await assertRestores(t, stored, backup, 'cluster');
   });
+}
+
+function hasOwnLimits({ core }: Node, { channels }: StoredSet): boolean {
+  const { store } = core.channels;
+  return channels.every(({ name }) => (store.channel(name)?.messages ?? 0) <= store.options.history.messages);
 }
 
 /** The file names ports that other programs may have now, so no node is started with it. */
