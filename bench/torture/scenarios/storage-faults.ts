@@ -24,6 +24,8 @@ const LITTLE_ROOM_BYTES = 4 * 2 ** 20;
 const STAYS_UP_MS = 2_000;
 /** An fsync that hangs must show in the metrics after this time. */
 const HANG_SEEN_MS = 5_000;
+/** With `--fsync always`, a node stops after an fsync of 10 s (docs/storage.md). It outlasts a short hang, but not a long one. */
+const HANG_MS = { short: 7_000, long: 40_000 } as const;
 const SHORTER_RETENTION = [
   ['--history', '1'],
   ['--history-age', '1s'],
@@ -56,6 +58,7 @@ export class StorageFaults {
     const injections = {
       'full-disk': () => this.#fullDisk(),
       'slow-disk': () => this.#slowDisk(),
+      'hung-fsync': () => this.#hungFsync(),
       'power-of-one': () => this.#losePower([this.#anyNode()]),
       'power-of-all': () => this.#losePowerOfAll(),
       'restore-one': () => this.#restoreOne(),
@@ -105,26 +108,38 @@ export class StorageFaults {
     return `full disk of ${node.name}`;
   }
 
-  /** Either each write blocks, or an fsync hangs. With `--fsync second`, the latter is no excuse for anything. */
   async #slowDisk(): Promise<string> {
     const node = this.#anyNode();
-    const delays = this.#random.pick([
-      { ...USUAL_DELAYS, writeMs: this.#random.between(20, 400) },
-      { ...USUAL_DELAYS, syncMs: 2 * HANG_SEEN_MS },
-    ]);
-    const isFelt = delays.writeMs > 0 || this.#machines.fsync === 'always';
-    const endOutage = isFelt ? this.#users.onOutage('unreachable', [node.name]) : undefined;
-    this.#diskOf(node).setDelays(delays);
-    await pause(HANG_SEEN_MS);
-    if (delays.writeMs === 0) {
-      const metrics = await (await fetch(`${node.url}/metrics`)).text();
-      const shown = Number(/^halod_disk_sync_seconds (\S+)/m.exec(metrics)?.[1]);
-      if (!(shown > 1)) this.failures.push(`slow-disk: an fsync of ${node.name} hangs, but its metric is ${shown}`);
-    }
+    const delayMs = this.#random.between(20, 400);
+    const endOutage = this.#users.onOutage('unreachable', [node.name]);
+    this.#diskOf(node).setDelays({ writeMs: delayMs, syncMs: delayMs });
+    await pause(this.#random.between(3_000, 8_000));
     this.#diskOf(node).setDelays(USUAL_DELAYS);
-    await pause(delays.syncMs);
+    await endOutage();
+    return `slow disk of ${node.name}: ${Math.round(delayMs)} ms for each write and fsync`;
+  }
+
+  /** With `--fsync second`, the cluster is judged as one without a fault. */
+  async #hungFsync(): Promise<string> {
+    const node = this.#anyNode();
+    const { fsync } = this.#machines;
+    const syncMs = fsync === 'always' && this.#random.chance(0.5) ? HANG_MS.long : HANG_MS.short;
+    const endOutage = fsync === 'always' ? this.#users.onOutage('unreachable', [node.name]) : undefined;
+    this.#diskOf(node).setDelays({ ...USUAL_DELAYS, syncMs });
+    // so that the node has something to sync
+    const published = this.#users.publishUntilAcknowledged([node]);
+    await pause(HANG_SEEN_MS);
+    this.#diskOf(node).setDelays(USUAL_DELAYS);
+    const metrics = await (await fetch(`${node.url}/metrics`)).text();
+    const shown = Number(/^halod_disk_sync_seconds (\S+)/m.exec(metrics)?.[1]);
+    if (!(shown > 1)) this.failures.push(`hung-fsync: the metric of ${node.name} is ${shown}`);
+    if (syncMs === HANG_MS.long) {
+      await until(`${node.name} stops while its fsync hangs`, STOP_TIMEOUT_MS, () => !node.isLive);
+      await this.#restart(node);
+    } else await pause(syncMs);
+    await published;
     await endOutage?.();
-    return `slow disk of ${node.name}: ${seconds(delays.writeMs)} for a write, ${seconds(delays.syncMs)} for an fsync`;
+    return `an fsync of ${node.name} hangs for ${seconds(syncMs)} with --fsync ${fsync}`;
   }
 
   async #losePower(nodes: readonly TortureNode[], beforeRestart?: () => void): Promise<string> {
