@@ -229,3 +229,10 @@ test.serial('nodes name each setting for access in which they differ, until they
   await until(() => about(first).includes('--token-issuer'), 'the comparison');
   t.deepEqual(await differing(first, apiKey), ['token-issuer']);
 });
+
+test.serial('nodes that differ in --fsync say so', async (t) => {
+  const first = await start(t, { data: await directory(t), fsync: 'always' });
+  const second = await start(t, { seeds: [first.url] });
+  await until(() => second.warnings.some((text) => text.includes('another --fsync')), 'the warning');
+  t.deepEqual(await differing(second), ['fsync']);
+});
