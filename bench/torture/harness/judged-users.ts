@@ -5,7 +5,13 @@ import { setImmediate as immediate, setTimeout as pause } from 'node:timers/prom
 import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import { slotOf } from '../../../lib/wire/slot.js';
 import { Callers } from '../../../test/sim/model/callers.js';
-import { describeHistory, NEVER, type Outage, type ReaderRecord } from '../../../test/sim/model/history.js';
+import {
+  describeHistory,
+  describeWrite,
+  NEVER,
+  type Outage,
+  type ReaderRecord,
+} from '../../../test/sim/model/history.js';
 import { ManyReaders } from '../../../test/sim/model/many-readers.js';
 import { OutboxUsers } from '../../../test/sim/model/outbox-users.js';
 import { judge } from '../../../test/sim/model/rules.js';
@@ -139,7 +145,9 @@ export class JudgedUsers {
     const { history } = callers;
     for (const timer of this.#timers) clearInterval(timer);
     for (const users of [this.#browser, ...this.#many]) users.calmDown();
-    await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0);
+    // after the timeout, they are reported below
+    await until('all calls are answered', ANSWER_TIMEOUT_MS, () => callers.unanswered === 0).catch(() => undefined);
+    const unanswered = history.writes.filter(({ returnedAt }) => returnedAt === NEVER);
     this.#browser.end();
     await pause(SETTLE_MS);
     for (const many of this.#many) many.end();
@@ -161,7 +169,10 @@ export class JudgedUsers {
     const received = (by: ReaderRecord['by']): number =>
       history.readings.flatMap((r) => (r.by === by ? r.events : [])).filter(({ type }) => type === 'message').length;
     return {
-      failures: violations.map(({ rule, what }) => `${rule}: ${what}`),
+      failures: [
+        ...unanswered.map((write) => `no answer: in ${write.channel}, ${describeWrite(write)}`),
+        ...violations.map(({ rule, what }) => `${rule}: ${what}`),
+      ],
       figures: [
         { name: 'judged: messages, edits and ends', value: count('publish', 'edit', 'end') },
         { name: 'judged: keys set or removed', value: count('set', 'remove') },
