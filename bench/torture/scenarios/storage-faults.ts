@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { MAIN } from '../../../lib/cli/processes.js';
+import { CHANNELS_DEFAULTS } from '../../../lib/core/channel/options.js';
 import type { SeededRandom } from '../../../test/sim/world-random.js';
 import type { Figure } from '../../harness/figures.js';
 import { type TortureCluster, until } from '../harness/cluster.js';
@@ -236,8 +237,11 @@ export class StorageFaults {
   }
 
   async #backUp(): Promise<boolean> {
+    // nodes that have lost their disks stay failed members for a while; the backup must still have everything
+    const failed = (await this.#cluster.untilAgreed()).nodes.filter(({ state }) => state === 'failed');
+    const partial = failed.length >= CHANNELS_DEFAULTS.acks ? ['--partial'] : [];
     try {
-      await halod(['backup', this.#backup, '--node', this.#anyNode().url]);
+      await halod(['backup', this.#backup, '--node', this.#anyNode().url, ...partial]);
       return true;
     } catch (error) {
       this.failures.push(`backup: it failed although all nodes run: ${(error as Error).message}`);
