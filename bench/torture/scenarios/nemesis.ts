@@ -10,13 +10,13 @@ import type { TortureTestbed } from '../harness/testbed.js';
 
 /** Average time between the starts of two faults. */
 const FAULT_INTERVAL_MEAN_MS = 10_000;
-/** Fault-free time before a kill, in which lost copies of messages are replaced. */
+/** NemesisFault-free time before a kill, in which lost copies of messages are replaced. */
 const BEFORE_KILL_MS = 4_000;
 const AGREE_TIMEOUT_MS = 60_000;
 /** Maximum number of nodes besides those that the run started with. */
 const JOINED_MAX = 2;
 
-export interface Fault {
+export interface NemesisFault {
   readonly name: string;
   /** By default it always is. */
   isPossible?(): boolean;
@@ -31,9 +31,9 @@ export async function untilCopied(cluster: TortureCluster): Promise<void> {
 }
 
 export class Nemesis {
-  readonly #faults: readonly Fault[];
+  readonly #faults: readonly NemesisFault[];
   /** The faults that have not had their turn yet. They are drawn like cards, so that a long run has each of them several times. */
-  #deck: Fault[] = [];
+  #deck: NemesisFault[] = [];
   /** How often each fault was injected, by its name. */
   readonly #counts = new Map<string, number>();
   readonly #testbed: TortureTestbed;
@@ -45,7 +45,12 @@ export class Nemesis {
   /** Tells the judged users that the current fault is over. */
   #endOutage = async (): Promise<void> => undefined;
 
-  constructor(testbed: TortureTestbed, random: SeededRandom, users: JudgedUsers, moreFaults: readonly Fault[] = []) {
+  constructor(
+    testbed: TortureTestbed,
+    random: SeededRandom,
+    users: JudgedUsers,
+    moreFaults: readonly NemesisFault[] = [],
+  ) {
     this.#users = users;
     this.#testbed = testbed;
     this.#random = random;
@@ -94,8 +99,8 @@ export class Nemesis {
     await Promise.all(recoveries);
   }
 
-  #draw(): Fault {
-    const fits = (fault: Fault): boolean => this.#counts.has(fault.name) && (fault.isPossible?.() ?? true);
+  #draw(): NemesisFault {
+    const fits = (fault: NemesisFault): boolean => this.#counts.has(fault.name) && (fault.isPossible?.() ?? true);
     if (!this.#deck.some(fits)) this.#deck = this.#random.shuffled(this.#faults);
     const index = this.#deck.findIndex(fits);
     if (index < 0) throw new Error('none of the chosen faults is possible now');

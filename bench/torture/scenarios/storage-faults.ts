@@ -15,7 +15,7 @@ import { type TortureDisk, USUAL_DELAYS } from '../harness/disk.js';
 import type { JudgedUsers } from '../harness/judged-users.js';
 import { type Machines, ZONES } from '../harness/machines.js';
 import type { TortureNode } from '../harness/node-process.js';
-import { type Fault, seconds, untilCopied } from './nemesis.js';
+import { type NemesisFault, seconds, untilCopied } from './nemesis.js';
 
 const STOP_TIMEOUT_MS = 30_000;
 const COMMAND_TIMEOUT_MS = 60_000;
@@ -55,7 +55,7 @@ export class StorageFaults {
     return this.#cluster.live.every((node) => this.#diskOf(node).isMounted);
   }
 
-  get faults(): Fault[] {
+  get faults(): NemesisFault[] {
     const injections = {
       'full-disk': () => this.#fullDisk(),
       'slow-disk': () => this.#slowDisk(),
