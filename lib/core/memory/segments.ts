@@ -180,9 +180,11 @@ export class Segments {
    * because a start or a join stores one slot after the other.
    */
   *oldestFirst(): Generator<number> {
-    for (let from = 0, open = -1; open !== this.#open.number; from = open) {
-      open = this.#open.number;
+    for (let from = 0; ; ) {
+      const { number, end } = this.#open;
       yield* this.#merged(from);
+      if (this.#open.number === number && this.#open.end === end) return;
+      from = number;
     }
   }
 
