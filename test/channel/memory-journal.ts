@@ -80,6 +80,8 @@ export class MemoryJournal implements JournalPort {
     throw new JournalError(why);
   }
 
+  releaseReserve(): void {}
+
   beginSnapshot(shard: number): boolean {
     this.#log = null;
     this.#snapshot = { kind: 'snapshot', shard, number: ++this.lastNumber, bytes: 0, records: [] };

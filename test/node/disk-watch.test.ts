@@ -16,7 +16,7 @@ test('a running fsync counts in the metric, and is warned about once after two s
     }),
   );
   for (now = 1_000; now <= 5_000; now += 1_000) {
-    await watch.check();
+    watch.check();
     t.is(stats.diskSyncMs, now);
     t.is(warnings.length, now < 2_000 ? 0 : 1);
   }

@@ -1,6 +1,6 @@
 /** A node on a real file system that is small, or full. */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
@@ -25,8 +25,8 @@ function mountDisk(t: ExecutionContext, bytes: number): string {
   return path;
 }
 
-async function start(t: ExecutionContext, data: string) {
-  const node = await createNode({ port: 0, data, historyMemory: MEMORY });
+async function start(t: ExecutionContext, data: string, historyMemory = MEMORY) {
+  const node = await createNode({ port: 0, data, historyMemory });
   const [warnings, failures]: [string[], Error[]] = [[], []];
   node.on('warning', (text) => warnings.push(text)).on('failed', (error) => failures.push(error));
   t.teardown(() => node.close({ drain: false }));
@@ -48,7 +48,7 @@ testWithMount('a node goes on for good on a disk of twice its memory for history
 });
 
 testWithMount(
-  'a node starts on a full disk, leaves nothing behind when it stops, and goes on with a little room',
+  'a node without a reserve starts on a full disk, leaves nothing behind when it stops, and goes on with a little room',
   async (t) => {
     const data = mountDisk(t, 3 * MEMORY);
     const first = await start(t, data);
@@ -56,6 +56,7 @@ testWithMount(
     await first.node.subscribe({ match: 'room:*' }).close();
     await first.node.publish('last', 'hello');
     await first.node.close();
+    rmSync(join(data, 'reserve'), { force: true });
     const { bavail, bsize } = statfsSync(data);
     writeFileSync(join(data, 'a little'), Buffer.alloc(3 * MIB));
     writeFileSync(join(data, 'the rest'), Buffer.alloc(bavail * bsize - 3 * MIB));
@@ -76,3 +77,35 @@ testWithMount(
     t.deepEqual(failures, []);
   },
 );
+
+/** Publishes, and waits until the node has set room aside. */
+async function fillWithReserve(node: Node, data: string, bytes: number): Promise<void> {
+  await publish(node, bytes);
+  const reserve = join(data, 'reserve');
+  await until(() => existsSync(reserve) && statSync(reserve).size >= MEMORY / 8, 'the reserve');
+}
+
+testWithMount('a full node whose disk other files have filled makes room itself when it starts', async (t) => {
+  const data = mountDisk(t, 3 * MEMORY);
+  const first = await start(t, data);
+  await fillWithReserve(first.node, data, 2 * MEMORY);
+  await first.node.close();
+  const { bavail, bsize } = statfsSync(data);
+  writeFileSync(join(data, 'other'), Buffer.alloc(bavail * bsize));
+  const { node, failures } = await start(t, data);
+  await publish(node, MEMORY);
+  t.deepEqual(failures, []);
+});
+
+testWithMount('a node whose history has outgrown its disk goes on with less memory for history', async (t) => {
+  const data = mountDisk(t, 44 * MIB);
+  for (let attempt = 0; attempt < 2; attempt++) {
+    const { node, failures } = await start(t, data, 4 * MEMORY);
+    if (attempt === 0) await fillWithReserve(node, data, 1.5 * MEMORY);
+    publish(node, 4 * MEMORY).catch(() => undefined);
+    await until(() => failures.length > 0, 'the node to stop');
+  }
+  const { node, failures } = await start(t, data);
+  await publish(node, MEMORY);
+  t.deepEqual(failures, []);
+});

@@ -97,6 +97,7 @@ test('after a restart, the core first gets the records that the node wrote', asy
     'history-000001.log',
     'identity.key',
     'last-held',
+    'manifest',
     'members',
     'retention.json',
   ]);
@@ -159,7 +160,8 @@ test('a node stops if its files are removed', async (t) => {
   const data = await makeDirectory(t);
   const { node } = await start(t, { data });
   const failed = new Promise<Error>((resolve) => node.once('failed', resolve));
-  await rm(data, { recursive: true });
+  // the node may be writing one of its small files
+  await rm(data, { recursive: true, maxRetries: 5 });
   await post(node, '/v1/publish', { channel: 'room', data: 1 });
   t.regex((await within(failed, 'the end of the node')).message, /the file was removed/);
 });

@@ -43,9 +43,15 @@ async function open(t: ExecutionContext, path: string, more: Partial<JournalOpti
   return { ...opened, store };
 }
 
-/** Writes these records to a new file. Returns its path. */
-async function writeJournal(t: ExecutionContext, path: string, texts: readonly string[]): Promise<string> {
+/** Writes these records to a new file. Returns its path. `isNode`: restores first, and so writes a manifest. */
+async function writeJournal(
+  t: ExecutionContext,
+  path: string,
+  texts: readonly string[],
+  isNode = false,
+): Promise<string> {
   const { store } = await open(t, path);
+  if (isNode) restore(store);
   for (const text of texts) store.append(Buffer.from(text));
   await store.close();
   return join(path, (await filesOf(path)).at(-1)!);
@@ -166,6 +172,8 @@ test('an unfinished snapshot leaves nothing behind, whether its process closes o
 const LOSSES: Record<string, (fileOf: (number: number) => string) => Promise<void>> = {
   'a snapshot is deleted': (fileOf) => unlink(fileOf(5)),
   'a log file is deleted': (fileOf) => unlink(fileOf(SHARDS + 2)),
+  'the last file is deleted': (fileOf) => unlink(fileOf(SHARDS + 3)),
+  'the last file is emptied': (fileOf) => truncate(fileOf(SHARDS + 3)),
   'a snapshot is cut between two records': async (fileOf) =>
     truncate(fileOf(5), (await readFile(fileOf(5))).indexOf('shard 3') - PREFIX_BYTES),
   'a log file is cut between two records': async (fileOf) =>
@@ -180,7 +188,7 @@ for (const [name, lose] of Object.entries(LOSSES)) {
     await writeSnapshots(first.store);
     await first.store.close();
     await writeJournal(t, path, ['one', 'two']);
-    await writeJournal(t, path, ['three']);
+    await writeJournal(t, path, ['three'], true);
     await lose((number) => join(path, `history-${String(number).padStart(6, '0')}.log`));
     const { store, warnings } = await open(t, path);
     t.true(restore(store).hasLostRecords);

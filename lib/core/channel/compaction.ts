@@ -10,6 +10,8 @@ import type { ChannelStore } from './store.js';
 
 /** The journal never needs more than this many times the memory for history. */
 export const DISK_BUDGET_FACTOR = 2.5;
+/** Of that, this share of the history is set aside for snapshots on a full disk. It is room for two of the usual size. */
+export const RESERVE_SHARE = 2 / SHARDS;
 
 /**
  * All shards get a snapshot before the log files grow to this share of the memory. More would save writes, but a start has to
@@ -20,8 +22,8 @@ const LOGS_SHARE_MAX = 1 / 2;
 const IDS_SHARE = 1 / 16;
 const ID_BYTES = 8;
 /** If the journal might grow beyond these shares of its budget, snapshots come early, or even block the node until they are on disk. */
-const EARLY_SHARE = 0.85;
-const BLOCKING_SHARE = 0.94;
+const EARLY_SHARE = 0.88;
+const BLOCKING_SHARE = 0.96;
 /** Even then a snapshot waits until this share of the budget has been written, in case the snapshots alone nearly fill it. */
 const EARLY_STEP_SHARE = 1 / 640;
 /** A snapshot that is late is written in the turns of new records: this many bytes for each of theirs. */
@@ -78,8 +80,12 @@ export class Compaction {
     const newest = Math.max(...newestSnapshots(files));
     this.#debt = bytesOf(files.filter(({ kind, number }) => kind === 'log' && number > newest));
     this.#addedBytes = this.#store.addedBytes;
+    // the first record may come before the first snapshot
+    if (this.#isNearlyFull) this.#port.releaseReserve();
     const hasDeleted = this.#store.deletions.discarded > 0;
-    if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
+    const isTooLarge = this.#peakOf(files) > this.#usableBytes && this.#hasWaste;
+    if (isDamaged || hasDeleted || isTooLarge || files.some(({ kind }) => kind === 'import'))
+      return this.#replaceAll(now);
     this.#replacedAt = now;
     // the records that snapshots have replaced were not read, and may contain deleted messages
     if (files.some(({ kind, number }) => kind === 'log' && number < newest)) this.#discarded = -1;
@@ -134,7 +140,7 @@ export class Compaction {
     const { now } = this.#slices;
     const { files } = this.#port;
     const peak = this.#peakOf(files.filter(({ kind }) => kind !== 'import'));
-    const mustBlock = peak > this.#budget * BLOCKING_SHARE && now >= this.#retryAt;
+    const mustBlock = (peak > this.#budget * BLOCKING_SHARE || this.#isNearlyFull) && now >= this.#retryAt;
     const isEarly = this.#isEarly;
     if (mustBlock && (this.#snapshot !== null || this.#port.isSavingSnapshot || this.#begin())) {
       this.#write(NEVER);
@@ -149,7 +155,7 @@ export class Compaction {
   // when a snapshot is due
 
   get #budget(): number {
-    return this.#store.options.historyBytesPerNode * DISK_BUDGET_FACTOR;
+    return this.#store.options.historyBytesPerNode * (DISK_BUDGET_FACTOR - RESERVE_SHARE);
   }
 
   /** The budget, or less if the disk is too small for it. */
@@ -175,6 +181,16 @@ export class Compaction {
     return total + Math.min(this.#store.bytes, largest + total - bytesOf(snapshots));
   }
 
+  /** The disk has less room than the reserve, and snapshots would make more. */
+  get #isNearlyFull(): boolean {
+    return this.#port.freeBytes < this.#store.bytes * RESERVE_SHARE && this.#hasWaste;
+  }
+
+  /** Snapshots of all shards would free more than the reserve. */
+  get #hasWaste(): boolean {
+    return this.#store.bytes < bytesOf(this.#port.files) * (1 - RESERVE_SHARE);
+  }
+
   get #isEarly(): boolean {
     const usable = this.#usableBytes;
     return this.#debt >= usable * EARLY_STEP_SHARE && this.#peakOf(this.#port.files) > usable * EARLY_SHARE;
@@ -188,11 +204,13 @@ export class Compaction {
 
   /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
   #begin(): boolean {
-    const { files, freeBytes } = this.#port;
+    const { files } = this.#port;
     const snapshots = newestSnapshots(files);
     // nothing can be deleted until every shard has a snapshot
     const shardsToWrite = Math.max(1, snapshots.filter((number) => number === 0).length);
-    if (freeBytes < (Math.min(this.#store.bytes, bytesOf(files)) * shardsToWrite) / SHARDS) return this.#giveUp();
+    const needed = (Math.min(this.#store.bytes, bytesOf(files)) * shardsToWrite) / SHARDS;
+    if (this.#isNearlyFull) this.#port.releaseReserve();
+    if (this.#port.freeBytes < needed) return this.#giveUp();
     const shard = snapshots.indexOf(Math.min(...snapshots));
     this.#flushLog();
     if (!this.#port.beginSnapshot(shard)) return this.#giveUp();

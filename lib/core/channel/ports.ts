@@ -85,6 +85,8 @@ export interface JournalPort {
   sync(): void;
   /** Gives the journal up. @throws JournalError */
   fail(why: string): never;
+  /** Adds to `freeBytes` the room that was set aside for snapshots. */
+  releaseReserve(): void;
   /** Later records go to a new log file. This and the next two return false if they fail, which discards the snapshot. */
   beginSnapshot(shard: number): boolean;
   addToSnapshot(record: Uint8Array): boolean;

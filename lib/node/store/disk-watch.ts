@@ -1,5 +1,5 @@
 /** Measures the free space and the duration of fsync, and warns before either stops the node. */
-import { statfs } from 'node:fs/promises';
+import { type StatsFs, statfsSync } from 'node:fs';
 import { MiB } from '../../config/kinds.js';
 import type { Stats } from '../stats.js';
 
@@ -16,7 +16,6 @@ export class DiskWatch {
   readonly #warn: (text: string) => void;
   /** The free bytes and the history files together, at the last measurement. Infinity if the file system does not say. */
   #usableBytes = Number.POSITIVE_INFINITY;
-  #isMeasuring = false;
   /** When each of the running fsyncs began, the oldest first. */
   readonly #syncs = new Set<{ readonly since: number }>();
   readonly #warnAt = { space: 0, sync: 0 };
@@ -33,7 +32,7 @@ export class DiskWatch {
   }
 
   /** Call it about once a second. */
-  async check(): Promise<void> {
+  check(): void {
     const [oldest] = this.#syncs;
     if (oldest !== undefined) {
       const ms = performance.now() - oldest.since;
@@ -41,7 +40,7 @@ export class DiskWatch {
       this.#stats.diskSyncMs = Math.max(this.#stats.diskSyncMs, ms);
       this.#warnIfSlow(ms, 'has not finished after');
     }
-    if (!this.#isMeasuring) await this.#measureSpace();
+    this.measureSpace();
   }
 
   async timeSync(sync: Promise<void>): Promise<void> {
@@ -64,10 +63,9 @@ export class DiskWatch {
     );
   }
 
-  async #measureSpace(): Promise<void> {
-    this.#isMeasuring = true;
-    const space = await statfs(this.#directory).catch(() => null);
-    this.#isMeasuring = false;
+  /** Call it too when files have been deleted, or others than those of the history have grown. */
+  measureSpace(): void {
+    const space = spaceOf(this.#directory);
     if (space === null || space.blocks === 0) return;
     const free = space.bavail * space.bsize;
     this.#stats.diskFreeBytes = free;
@@ -84,5 +82,13 @@ export class DiskWatch {
     if (performance.now() < this.#warnAt[topic]) return;
     this.#warnAt[topic] = performance.now() + REPEAT_MS[topic];
     this.#warn(text);
+  }
+}
+
+function spaceOf(directory: string): StatsFs | null {
+  try {
+    return statfsSync(directory);
+  } catch {
+    return null;
   }
 }

@@ -14,12 +14,9 @@ export interface JournalScope {
   readonly slots: number;
 }
 
-/** What a file is in a node's journal. `after`: the number of the file before it, and how many bytes of that are on the disk. */
-export type FileRole = JournalFileKind & { readonly after?: readonly [number: number, bytes: number] };
-
 export interface Header extends JournalScope {
-  /** Absent in backups, and before format 5. */
-  readonly role?: FileRole;
+  /** What the file is in a node's journal. Absent in backups, and before format 5. */
+  readonly role?: JournalFileKind;
   /** The format of the records. Null in files of releases up to 1.0.0-rc.1, where only each record tells whether it is 1 or 2. */
   readonly records: number | null;
 }

@@ -5,9 +5,9 @@
  */
 
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { unlink } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { type NodeOptions, OptionError } from '../../config/options.js';
-import { DISK_BUDGET_FACTOR } from '../../core/channel/compaction.js';
+import { DISK_BUDGET_FACTOR, RESERVE_SHARE } from '../../core/channel/compaction.js';
 import { obsoleteFiles } from '../../core/channel/journal-layout.js';
 import type { JournalPort, Restored } from '../../core/channel/ports.js';
 import { JournalError } from '../../core/errors.js';
@@ -15,10 +15,12 @@ import type { Core } from '../../core/node.js';
 import { LIMITS } from '../../wire/limits.js';
 import { checkFormat, journalFile, removeUnfinished, setAside, syncDirectory, syncToDisk } from './directory.js';
 import { type DiskStats, DiskWatch } from './disk-watch.js';
-import { type FileRole, headerOf, type JournalScope } from './header.js';
+import { headerOf, type JournalScope } from './header.js';
 import { findFiles, JournalReader, type StoredFile } from './journal-reader.js';
 import { type DirectoryLock, lockDirectory } from './lock.js';
+import { Manifest } from './manifest.js';
 import { OpenFile } from './open-file.js';
+import { Reserve } from './reserve.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 const SYNC_INTERVAL_MS = 1_000;
@@ -53,6 +55,9 @@ export class JournalFiles implements JournalPort {
   readonly #stats: DiskStats;
   readonly #lock: DirectoryLock;
   readonly #watch: DiskWatch;
+  readonly #manifest: Manifest;
+  readonly #reserve: Reserve;
+  readonly #historyMemory: number;
   readonly #timer: NodeJS.Timeout;
   readonly #firstNumber: number;
   /** The files that this process found at its start, or has written. A file that is copied in later is left for the next start. */
@@ -65,6 +70,7 @@ export class JournalFiles implements JournalPort {
   /** That one, and earlier ones that are not on the disk yet, by their numbers. */
   readonly #openLogs = new Map<number, OpenFile>();
   #snapshot: SnapshotFile | null = null;
+  #isRestored = false;
   #appended = 0;
   #synced = 0;
   /** The highest `appended` for which the core waits. */
@@ -91,7 +97,7 @@ export class JournalFiles implements JournalPort {
       // a process that was killed has left its last records to the operating system
       if (options.fsync === 'always') await Promise.all(files.map(({ path }) => syncToDisk(path)));
       const journal = new JournalFiles(directory, options, events, stats, lock, files);
-      await journal.#watch.check();
+      journal.#watch.check();
       return journal;
     } catch (error) {
       await lock?.release();
@@ -118,10 +124,27 @@ export class JournalFiles implements JournalPort {
     for (const { bytes } of files) stats.diskBytes += bytes;
     const budget = options.historyMemory * DISK_BUDGET_FACTOR;
     this.#watch = new DiskWatch(directory, budget, stats, (text) => events.onWarning(text, true));
-    this.#timer = setInterval(() => {
-      void this.#watch.check();
-      this.#startSync();
-    }, SYNC_INTERVAL_MS).unref();
+    this.#manifest = new Manifest(directory, options);
+    this.#reserve = new Reserve(directory, () => this.#watch.measureSpace());
+    this.#historyMemory = options.historyMemory;
+    this.#timer = setInterval(() => this.#everySecond(), SYNC_INTERVAL_MS).unref();
+  }
+
+  #everySecond(): void {
+    this.#watch.check();
+    void this.#writeManifest();
+    this.#startSync();
+    const reserveBytes = Math.min(this.#stats.diskBytes, this.#historyMemory) * RESERVE_SHARE;
+    if (this.freeBytes >= 2 * reserveBytes) this.#reserve.growTo(reserveBytes);
+  }
+
+  /** Before `restore`, the manifest of the previous process must stay. */
+  async #writeManifest(): Promise<void> {
+    if (!this.#isRestored) return;
+    const own = this.#files.filter(({ kind }) => kind !== 'import');
+    await this.#manifest.write(
+      own.map(({ number, bytes }) => [number, this.#openLogs.get(number)?.syncedBytes ?? bytes]),
+    );
   }
 
   get files(): readonly StoredFile[] {
@@ -141,7 +164,8 @@ export class JournalFiles implements JournalPort {
     // a node that starts over has had a core before
     this.#discardSnapshot();
     const reader = new JournalReader(this.#directory, this.#files, isAlone, this.#events.onWarning);
-    const restored = core.restore(reader.records(), now, reader);
+    const restored = core.restore(reader.records(this.#manifest.read()), now, reader);
+    this.#isRestored = true;
     this.#unreadable = reader.unreadable;
     if (restored.damaged > 0) {
       // the core does not say in which files they are
@@ -166,6 +190,7 @@ export class JournalFiles implements JournalPort {
   /** Resolves once everything is on the disk, or writing has failed. */
   async close(): Promise<void> {
     clearInterval(this.#timer);
+    const reserveClosed = this.#reserve.close();
     if (this.#snapshot?.isWriting || this.#failure !== null) this.#discardSnapshot();
     this.#log = null;
     // the failure may be an fsync that never ends
@@ -174,8 +199,9 @@ export class JournalFiles implements JournalPort {
       this.#startSync();
       await this.#syncing;
       while (this.#jobs.size > 0) await Promise.all(this.#jobs);
+      await Promise.all([this.#writeManifest(), reserveClosed]);
     }
-    for (const file of this.#openLogs.values()) void file.close();
+    for (const file of this.#openLogs.values()) file.close();
     this.#openLogs.clear();
     await this.#lock.release();
   }
@@ -207,9 +233,9 @@ export class JournalFiles implements JournalPort {
     const { number, path } = this.#nextFile();
     const file = new OpenFile(path);
     try {
-      this.#count(file.write(this.#headerOf({ kind: 'log' })));
+      this.#count(file.write(headerOf(this.#scope, { role: { kind: 'log' } })));
     } catch (error) {
-      void file.close();
+      file.close();
       rmSync(path, { force: true });
       throw error;
     }
@@ -224,13 +250,6 @@ export class JournalFiles implements JournalPort {
       const file = journalFile(this.#directory, ++this.#lastNumber);
       if (!existsSync(file.path)) return file;
     }
-  }
-
-  #headerOf(kind: FileRole): Buffer {
-    const last = this.#files.at(-1);
-    if (last === undefined) return headerOf(this.#scope, { role: kind });
-    const bytes = this.#openLogs.get(last.number)?.syncedBytes ?? last.bytes;
-    return headerOf(this.#scope, { role: { ...kind, after: [last.number, bytes] } });
   }
 
   #count(bytes: number): number {
@@ -292,7 +311,7 @@ export class JournalFiles implements JournalPort {
   }
 
   #closeLog(number: number): void {
-    void this.#openLogs.get(number)?.close();
+    this.#openLogs.get(number)?.close();
     this.#openLogs.delete(number);
   }
 
@@ -302,12 +321,16 @@ export class JournalFiles implements JournalPort {
     return this.#snapshot?.isWriting === false;
   }
 
+  releaseReserve(): void {
+    this.#reserve.release();
+  }
+
   beginSnapshot(shard: number): boolean {
     this.#log = null;
     return this.#attempt(() => {
       const { number, path } = this.#nextFile();
       this.#snapshot = new SnapshotFile(path, number, shard);
-      this.#count(this.#snapshot.write(this.#headerOf({ kind: 'snapshot', shard })));
+      this.#count(this.#snapshot.write(headerOf(this.#scope, { role: { kind: 'snapshot', shard } })));
     });
   }
 
@@ -334,7 +357,7 @@ export class JournalFiles implements JournalPort {
 
   saveSnapshotNow(): void {
     const snapshot = this.#snapshot;
-    if (snapshot !== null && this.#attempt(() => snapshot.saveNow(this.#directory))) this.#onSaved(snapshot);
+    if (snapshot !== null && this.#attempt(() => snapshot.saveNow(this.#directory))) this.#onSaved(snapshot, true);
   }
 
   #attempt(step: () => void): boolean {
@@ -360,28 +383,31 @@ export class JournalFiles implements JournalPort {
     this.#snapshot = null;
   }
 
-  #onSaved({ number, shard, path, bytes }: SnapshotFile): void {
+  #onSaved({ number, shard, path, bytes }: SnapshotFile, isUrgent = false): void {
     this.#snapshot = null;
     this.#files = [...this.#files, { kind: 'snapshot' as const, shard, number, path, bytes }];
     this.#files.sort((a, b) => a.number - b.number);
-    this.#removeObsolete();
+    this.#removeObsolete(isUrgent);
   }
 
-  #removeObsolete(): void {
+  /** `isUrgent`: the room is needed in this turn. */
+  #removeObsolete(isUrgent = false): void {
     const obsolete = obsoleteFiles(this.#files, this.#firstNumber);
     this.#files = this.#files.filter((file) => !obsolete.includes(file));
-    for (const file of obsolete) this.#track(this.#remove(file));
+    for (const file of obsolete) this.#track(this.#remove(file, isUrgent));
   }
 
-  async #remove({ number, path, bytes }: StoredFile): Promise<void> {
+  async #remove({ number, path, bytes }: StoredFile, isUrgent: boolean): Promise<void> {
     this.#closeLog(number);
     try {
-      await (this.#unreadable.delete(path) ? setAside(path) : unlink(path));
+      if (this.#unreadable.delete(path)) await setAside(path);
+      else if (isUrgent) rmSync(path, { force: true });
+      else await rm(path, { force: true });
     } catch (error) {
-      const { code, message } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT') return this.#events.onWarning(`could not delete old history: ${message}`, false);
+      return this.#events.onWarning(`could not delete old history: ${(error as Error).message}`, false);
     }
     this.#stats.diskBytes -= bytes;
+    this.#watch.measureSpace();
   }
 
   #track(job: Promise<void>): void {

@@ -2,8 +2,9 @@
 import { statSync } from 'node:fs';
 import { currentRecords, type JournalFile, newestSnapshots } from '../../core/channel/journal-layout.js';
 import { journalFile, journalFilesIn } from './directory.js';
-import type { FileRole, Header, JournalScope } from './header.js';
+import type { Header, JournalScope } from './header.js';
 import { Format1Converter } from './legacy.js';
+import type { FileSize } from './manifest.js';
 import { type Damage, readHeader, recordsOf } from './records.js';
 
 /** The last record of a snapshot. As a part of a push its length would be too long, so it cannot be mistaken for one. */
@@ -18,7 +19,7 @@ const DAMAGE_TEXTS: Readonly<Record<Damage['kind'], string>> = {
   invalid: 'has an invalid record',
 };
 
-export type StoredFile = JournalFile & { readonly path: string; bytes: number; readonly after?: FileRole['after'] };
+export type StoredFile = JournalFile & { readonly path: string; bytes: number };
 
 /** @throws Error if a file cannot be read, or belongs to another cluster or a later release */
 export function findFiles(directory: string, scope: JournalScope): StoredFile[] {
@@ -81,23 +82,20 @@ export class JournalReader {
     return this.#salvages && this.#hasLostRecords;
   }
 
-  /** The oldest file first. Warns about damage. */
-  *records(): Generator<Uint8Array> {
-    this.#checkNothingIsMissing();
+  /** The oldest file first. Warns about damage. `expected`: the files of the manifest. */
+  *records(expected: readonly FileSize[]): Generator<Uint8Array> {
+    this.#checkNothingIsMissing(expected);
     yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
   }
 
-  /** Each header names the file before it, so a file that was deleted or cut between two records is noticed too. */
-  #checkNothingIsMissing(): void {
+  #checkNothingIsMissing(expected: readonly FileSize[]): void {
     const neededFrom = Math.min(...newestSnapshots(this.#files));
     const sizes = new Map(this.#files.map(({ number, bytes }) => [number, bytes]));
-    for (const [number, bytes] of new Map(this.#files.flatMap(({ after }) => (after === undefined ? [] : [after])))) {
+    for (const [number, bytes] of expected) {
       const size = sizes.get(number);
       if (number < neededFrom || (size ?? 0) >= bytes) continue;
       const { path } = journalFile(this.#directory, number);
-      // if the oldest snapshot is 0, the file that is really missing may be a snapshot, and this one was obsolete
-      const missing = `a history file is missing in ${this.#directory}, ${path} or a later one`;
-      this.#onLoss(size === undefined ? missing : `${path} has ${size} bytes, but had ${bytes}`);
+      this.#onLoss(size === undefined ? `${path} is missing` : `${path} has ${size} bytes, but had ${bytes}`);
     }
   }
 

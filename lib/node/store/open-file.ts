@@ -8,7 +8,7 @@ export class OpenFile {
   readonly #fd: number;
   #bytes = 0;
   #syncedBytes = 0;
-  #syncing: Promise<void> | undefined;
+  #isSyncing = false;
   #isClosed = false;
 
   /** The file must not exist. */
@@ -46,12 +46,15 @@ export class OpenFile {
 
   /** Only one call may run at a time. Never call it again after a failure, because it may then succeed although data was lost. */
   async sync(): Promise<void> {
-    if (!this.#isClosed && this.#bytes > this.#syncedBytes) this.#syncing = this.#syncUpTo(this.#bytes);
-    await this.#syncing;
-  }
-
-  async #syncUpTo(bytes: number): Promise<void> {
-    await promisify(fdatasync)(this.#fd);
+    const bytes = this.#bytes;
+    if (this.#isClosed || bytes === this.#syncedBytes) return;
+    this.#isSyncing = true;
+    try {
+      await promisify(fdatasync)(this.#fd);
+    } finally {
+      this.#isSyncing = false;
+      if (this.#isClosed) this.#closeDescriptor();
+    }
     if (!this.#isClosed && fstatSync(this.#fd).nlink === 0)
       throw new Error('the file was removed; is another process using this directory?');
     this.#syncedBytes = bytes;
@@ -61,10 +64,14 @@ export class OpenFile {
     fdatasyncSync(this.#fd);
   }
 
-  /** The descriptor stays open until a running `sync` has ended. */
-  async close(): Promise<void> {
+  /** The descriptor stays open until a running `sync` has ended. Until then a deleted file keeps its room on the disk. */
+  close(): void {
+    if (this.#isClosed) return;
     this.#isClosed = true;
-    await this.#syncing?.catch(() => undefined);
+    if (!this.#isSyncing) this.#closeDescriptor();
+  }
+
+  #closeDescriptor(): void {
     try {
       closeSync(this.#fd);
     } catch {

@@ -53,14 +53,14 @@ export class SnapshotFile {
     if (this.#state !== 'ended') return;
     renameSync(this.#file.path, this.path);
     this.#state = 'named';
-    void this.#file.close();
+    this.#file.close();
   }
 
   /** Does not throw. */
   discard(): void {
     const isNamed = this.#state === 'named';
     this.#state = 'discarded';
-    if (!isNamed) void this.#file.close();
+    if (!isNamed) this.#file.close();
     try {
       rmSync(isNamed ? this.path : this.#file.path, { force: true });
     } catch {

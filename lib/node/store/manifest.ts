@@ -1,0 +1,48 @@
+/**
+ * The file `manifest` lists the history files with the bytes of each that are on the disk, so that the next start notices one that
+ * was deleted or cut short. It may be a second old. It is overwritten in place, which needs neither an fsync nor room on the disk.
+ */
+import { constants, readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { JournalScope } from './header.js';
+
+const FILE = 'manifest';
+/** One block, which has room for this many files. */
+const FILE_BYTES = 4_096;
+const FILES_MAX = 100;
+
+export type FileSize = readonly [number: number, bytes: number];
+
+export class Manifest {
+  readonly #path: string;
+  readonly #scope: JournalScope;
+  #text = '';
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(directory: string, { cluster, slots }: JournalScope) {
+    this.#path = join(directory, FILE);
+    this.#scope = { cluster, slots };
+  }
+
+  /** Empty if the file is missing or unreadable, or was left by another cluster. */
+  read(): readonly FileSize[] {
+    try {
+      const { cluster, slots, files } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
+      if (cluster !== this.#scope.cluster || slots !== this.#scope.slots) return [];
+      return files.map(([number, bytes]: FileSize) => [Number(number), Number(bytes)]);
+    } catch {
+      return [];
+    }
+  }
+
+  /** Never fails, because an older manifest only notices less. */
+  write(files: readonly FileSize[]): Promise<void> {
+    const text = JSON.stringify({ ...this.#scope, files: files.slice(-FILES_MAX) }).padEnd(FILE_BYTES);
+    if (text === this.#text) return this.#writing;
+    this.#text = text;
+    const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 };
+    this.#writing = this.#writing.then(() => writeFile(this.#path, text, options)).catch(() => undefined);
+    return this.#writing;
+  }
+}

@@ -1,0 +1,60 @@
+/** The file `reserve` only takes up room. On a full disk a node deletes it to write snapshots, which then free more than they take. */
+import { randomBytes } from 'node:crypto';
+import { rmSync, statSync } from 'node:fs';
+import { appendFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+const FILE = 'reserve';
+const STEP_BYTES = 128 * 1024;
+
+export class Reserve {
+  readonly #path: string;
+  readonly #onResized: () => void;
+  #bytes: number;
+  #growing: Promise<void> | null = null;
+  #wantedBytes = 0;
+
+  constructor(directory: string, onResized: () => void) {
+    this.#onResized = onResized;
+    this.#path = join(directory, FILE);
+    this.#bytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
+  }
+
+  /** Grows in the background, up to about this size. */
+  growTo(bytes: number): void {
+    this.#wantedBytes = bytes;
+    this.#growing ??= this.#grow().finally(() => {
+      this.#growing = null;
+    });
+  }
+
+  release(): void {
+    this.#wantedBytes = 0;
+    if (this.#bytes === 0) return;
+    try {
+      rmSync(this.#path, { force: true });
+    } catch {
+      return;
+    }
+    this.#bytes = 0;
+    this.#onResized();
+  }
+
+  async close(): Promise<void> {
+    this.#wantedBytes = 0;
+    await this.#growing;
+  }
+
+  async #grow(): Promise<void> {
+    try {
+      while (this.#bytes + STEP_BYTES <= this.#wantedBytes) {
+        // zeros would take no room on a file system that compresses
+        await appendFile(this.#path, randomBytes(STEP_BYTES), { mode: 0o600 });
+        this.#bytes += STEP_BYTES;
+        this.#onResized();
+      }
+    } catch {
+      // a disk that is full already gets no reserve
+    }
+  }
+}
