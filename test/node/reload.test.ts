@@ -60,6 +60,23 @@ test('connections of a removed API key end, those of a removed token secret must
   for (const socket of staying) t.deepEqual([socket.closed, socket.of('error')], [undefined, []]);
 });
 
+test('requests that wait with a removed API key get no further message', async (t) => {
+  const { node, replace } = await startReloadable(t, { apiKey: [NEW, OLD] });
+  const headers = bearer(OLD);
+  await fetch(`${node.url}/v1/groups/jobs`, { method: 'PUT', headers, body: '{"match":"room:*"}' });
+  const requests = node.stats.httpRequests;
+  const waiting = [
+    fetch(`${node.url}/v1/poll?channel=room:1`, { headers }),
+    fetch(`${node.url}/v1/poll?match=room:*`, { headers }),
+    fetch(`${node.url}/v1/subscribe?match=room:*`, { headers: { ...headers, accept: 'text/event-stream' } }),
+    fetch(`${node.url}/v1/groups/jobs/next`, { method: 'POST', headers, body: '{"wait":20}' }),
+  ].map((answer) => answer.then((response) => response.text()).catch(() => ''));
+  await until(() => node.stats.httpRequests === requests + waiting.length && node.stats.streams === 1, 'the requests');
+  replace({ apiKey: NEW });
+  await node.publish('room:1', 'private');
+  for (const text of await Promise.all(waiting)) t.false(text.includes('private'), text);
+});
+
 test('the node calls the app with the new API key, and signs events with the new secret', async (t) => {
   const requests: { url: string; headers: IncomingHttpHeaders; body: string }[] = [];
   const app = createServer(async (request, response) => {

@@ -83,7 +83,16 @@ export async function stream(call: Call, context: NodeContext): Promise<void> {
   subscribe(await readerOf(call, context), context);
 }
 
+/** A request that waits for messages must get none after a reload has removed its API key. A token's wait ends with the token. */
+function endWithKey({ response, access }: Call, { expiry }: NodeContext): void {
+  if (access.grants.expiresAt !== Number.POSITIVE_INFINITY) return;
+  const bearer = { onTokenExpiry: () => void response.destroy() };
+  expiry.add(bearer, access);
+  response.once('close', () => expiry.delete(bearer));
+}
+
 export async function poll(call: Call, context: NodeContext): Promise<void> {
+  endWithKey(call, context);
   if (call.target.query.has('match')) return pattern('poll', call, context);
   const json = await longPoll(await readerOf(call, context), context);
   if (json !== null) answer(call, () => json);
@@ -159,8 +168,10 @@ export function inspecting(ask: InspectionCall): Handler {
     sendJson(response, 200, JSON.stringify(await ask(new Inspector(context), target.query, rest)));
 }
 
-export async function group({ response, rest, access }: Call, { groups }: NodeContext): Promise<void> {
-  sendJson(response, 200, await callGroups(groups, access, rest, response));
+export async function group(call: Call, context: NodeContext): Promise<void> {
+  const { response, rest, access } = call;
+  endWithKey(call, context);
+  sendJson(response, 200, await callGroups(context.groups, access, rest, response));
 }
 
 export async function backup({ response }: Call, context: NodeContext): Promise<void> {

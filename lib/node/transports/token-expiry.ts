@@ -46,6 +46,7 @@ export class TokenExpiry {
       deadline.warned = deadline.at === Number.POSITIVE_INFINITY;
       deadline.at = 0;
     }
+    if (this.#deadlines.size > 0) this.tick(Date.now());
   }
 
   tick(now: number): void {
