@@ -35,7 +35,7 @@ export const delaysFile = (folder: string): string => join(folder, 'delays.json'
 export const ledgerFile = (folder: string): string => join(folder, 'ledger');
 /** It stays the same when a file is renamed, and differs when an inode is used again. */
 export const fileIdOf = ({ ino, birthtimeMs }: Stats): string => `${ino}-${birthtimeMs}`;
-/** Says that so many bytes of a file are on the disk, or that its name is. */
+/** Says that this many bytes of a file are on the disk, or that its name is. */
 export const ledgerLine = (what: 'size' | 'name', id: string, bytes: number): string => `${what}:${id} ${bytes}\n`;
 
 export class TortureDisk {

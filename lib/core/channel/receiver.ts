@@ -78,7 +78,7 @@ export class Receiver {
     }
   }
 
-  /** Makes the log reach up to the entry before `s`. If its first record is lost, an earlier process of this node stands in as the writer. */
+  /** Makes the log reach up to the entry before `s`. If its first record is lost, the writer was an earlier process of this node. */
   #bridge(number: Slot, id: LogId, s: number, writer: Run['writer'], now: number): void {
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? this.#store.addLog(id, slot, null, now);
