@@ -124,7 +124,10 @@ export class Revoker {
     // outside the promise, because a rejection that nothing awaits during the write would end the process
     core().revoke(request, answer, now());
     requestFlush();
-    await this.#file?.save();
+    await this.#file?.save().catch((error: Error) => {
+      const why = `the revocation applies, but this node could not store it, so a restart may undo it: ${error.message}`;
+      throw new HalodError('unavailable', why);
+    });
     return result;
   }
 }
