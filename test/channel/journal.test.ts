@@ -183,6 +183,24 @@ test('an import is replaced by snapshots, but only once they fit on the disk', (
   t.deepEqual(idsOf(restart(node)), idsOf(first));
 });
 
+test('a conversion with little room is finished before new messages have taken it', (t) => {
+  const first = startNode();
+  for (let i = 0; i < 2_000; i++) {
+    first.publish(`room:${i % 300}`, 1_000);
+    first.turn();
+  }
+  const journal = new MemoryJournal(importOf(Array.from(first.channels.backup(), (record) => Buffer.from(record))));
+  const disk = journal.files[0]!.bytes + 1.25 * MEMORY;
+  journal.isSlow = true;
+  const node = startNode(journal);
+  for (let i = 0; i < 4_000; i++) {
+    journal.freeBytes = disk - journal.files.reduce((sum, { bytes }) => sum + bytes, 0);
+    node.publish(`room:${i % 300}`, 1_000);
+    node.turn(0);
+  }
+  t.true(journal.peakBytes <= disk, `${journal.peakBytes / disk}`);
+});
+
 /** A channel with a key and a later message, as a node holds it that keeps this many messages. */
 function copyWithKey(messages: number): Buffer {
   const writer = startNode(undefined, { history: { ...UNLIMITED, messages } });

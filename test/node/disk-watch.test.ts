@@ -8,7 +8,12 @@ test('a running fsync counts in the metric, and is warned about once after two s
   let now = 0;
   performance.now = () => now;
   const [stats, warnings]: [Stats, string[]] = [new Stats(), []];
-  const watch = new DiskWatch(tmpdir(), 0, stats, (text) => warnings.push(text));
+  const watch = new DiskWatch(
+    tmpdir(),
+    () => 0,
+    stats,
+    (text) => warnings.push(text),
+  );
   let finish = (): void => undefined;
   const syncing = watch.timeSync(
     new Promise((resolve) => {

@@ -109,3 +109,25 @@ testWithMount('a node whose history has outgrown its disk goes on with less memo
   await publish(node, MEMORY);
   t.deepEqual(failures, []);
 });
+
+testWithMount('a node whose disk has filled frees it once its messages have expired', async (t) => {
+  const data = mountDisk(t, 8 * MIB);
+  const first = await start(t, data);
+  await until(
+    () => existsSync(join(data, 'reserve')) && statSync(join(data, 'reserve')).size >= MIB / 2,
+    'the reserve',
+  );
+  publish(first.node, MEMORY).catch(() => undefined);
+  await until(() => first.failures.length > 0, 'the node to stop');
+  const node = await createNode({ port: 0, data, historyMemory: MEMORY, historyAgeMs: 1_000 });
+  t.teardown(() => node.close({ drain: false }));
+  await until(() => node.stats.diskBytes < MIB, 'the files to shrink');
+  await t.notThrowsAsync(node.publish('room', 'hello'));
+});
+
+testWithMount('a revocation that does not fit on the disk fails with its cause', async (t) => {
+  const data = mountDisk(t, MIB / 2);
+  const { node } = await start(t, data);
+  t.throws(() => writeFileSync(join(data, 'other'), Buffer.alloc(MIB)), { code: 'ENOSPC' });
+  await t.throwsAsync(node.revoke({ user: 'mallory' }), { code: 'unavailable', message: /could not store it.*ENOSPC/ });
+});

@@ -99,6 +99,7 @@ test('after a restart, the core first gets the records that the node wrote', asy
     'last-held',
     'manifest',
     'members',
+    'reserve',
     'retention.json',
   ]);
 });

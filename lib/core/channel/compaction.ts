@@ -35,6 +35,10 @@ const STEPS_AT_ONCE = 16;
 const RETRY_MS = 10_000;
 /** Deleted messages begin to leave the files at most this long after the last time. */
 const DELETED_KEPT_MS = 10 * 60_000;
+/** Files that are too large are replaced at most this often, because snapshots may take more than the history in memory. */
+const SHRINK_INTERVAL_MS = 60_000;
+/** Even empty snapshots take a block each. */
+const FREE_BYTES_MIN = 128 * 1024;
 /** Each start adds a file. Above this number, snapshots replace them. */
 const FILES_MAX = 4 * SHARDS;
 
@@ -58,6 +62,8 @@ export class Compaction {
   #replaceBelow = 0;
   #wakeAt = NEVER;
   #retryAt = 0;
+  #shrinkAt = 0;
+  #hasStartedFull = false;
   /** When all files were last to be replaced, and `Deletions.discarded` at that time. */
   #replacedAt = 0;
   #discarded = 0;
@@ -80,12 +86,11 @@ export class Compaction {
     const newest = Math.max(...newestSnapshots(files));
     this.#debt = bytesOf(files.filter(({ kind, number }) => kind === 'log' && number > newest));
     this.#addedBytes = this.#store.addedBytes;
+    this.#hasStartedFull = this.#lacksRoom;
     // the first record may come before the first snapshot
-    if (this.#isNearlyFull) this.#port.releaseReserve();
+    this.#useReserve();
     const hasDeleted = this.#store.deletions.discarded > 0;
-    const isTooLarge = this.#peakOf(files) > this.#usableBytes && this.#hasWaste;
-    if (isDamaged || hasDeleted || isTooLarge || files.some(({ kind }) => kind === 'import'))
-      return this.#replaceAll(now);
+    if (isDamaged || hasDeleted || files.some(({ kind }) => kind === 'import')) return this.#replaceAll(now);
     this.#replacedAt = now;
     // the records that snapshots have replaced were not read, and may contain deleted messages
     if (files.some(({ kind, number }) => kind === 'log' && number < newest)) this.#discarded = -1;
@@ -99,8 +104,18 @@ export class Compaction {
   /** Call it about once a second. */
   check(now: number): void {
     const hasDeleted = this.#store.deletions.discarded > this.#discarded && now - this.#replacedAt >= DELETED_KEPT_MS;
-    if (hasDeleted || (this.#port.files.length > FILES_MAX && !this.#isReplacing)) this.#replaceAll(now);
+    if (hasDeleted || (!this.#isReplacing && this.#mustShrink(now))) this.#replaceAll(now);
     this.#wakeAt = Math.min(this.#wakeAt, now);
+  }
+
+  /** Without new records nothing else would delete what has expired, or what exceeds a smaller memory. */
+  #mustShrink(now: number): boolean {
+    const { files, freeBytes } = this.#port;
+    if (files.length > FILES_MAX) return true;
+    const limit = Math.min(this.#budget, (bytesOf(files) + freeBytes) * EARLY_SHARE);
+    if (now < this.#shrinkAt || !this.#hasWaste || this.#peakOf(files) <= limit) return false;
+    this.#shrinkAt = now + SHRINK_INTERVAL_MS;
+    return true;
   }
 
   #replaceAll(now: number): void {
@@ -140,7 +155,8 @@ export class Compaction {
     const { now } = this.#slices;
     const { files } = this.#port;
     const peak = this.#peakOf(files.filter(({ kind }) => kind !== 'import'));
-    const mustBlock = (peak > this.#budget * BLOCKING_SHARE || this.#isNearlyFull) && now >= this.#retryAt;
+    const mustBlock =
+      (peak > this.#budget * BLOCKING_SHARE || (this.#lacksRoom && this.#hasWaste)) && now >= this.#retryAt;
     const isEarly = this.#isEarly;
     if (mustBlock && (this.#snapshot !== null || this.#port.isSavingSnapshot || this.#begin())) {
       this.#write(NEVER);
@@ -181,9 +197,21 @@ export class Compaction {
     return total + Math.min(this.#store.bytes, largest + total - bytesOf(snapshots));
   }
 
-  /** The disk has less room than the reserve, and snapshots would make more. */
-  get #isNearlyFull(): boolean {
-    return this.#port.freeBytes < this.#store.bytes * RESERVE_SHARE && this.#hasWaste;
+  /** The room that snapshots take before they free any. Nothing can be deleted until every shard has one. */
+  get #neededBytes(): number {
+    const { files } = this.#port;
+    const shards = Math.max(1, newestSnapshots(files).filter((number) => number === 0).length);
+    return (Math.min(this.#store.bytes, bytesOf(files)) * shards) / SHARDS;
+  }
+
+  /** New records are about to take that room. */
+  get #lacksRoom(): boolean {
+    return this.#port.freeBytes < this.#neededBytes + Math.max(this.#store.bytes / SHARDS, FREE_BYTES_MIN);
+  }
+
+  /** A node whose history outgrows its disk must stop with its reserve, so that it can start with less memory for history. */
+  #useReserve(): void {
+    if (this.#hasStartedFull && this.#lacksRoom && this.#hasWaste) this.#port.releaseReserve();
   }
 
   /** Snapshots of all shards would free more than the reserve. */
@@ -204,13 +232,9 @@ export class Compaction {
 
   /** Begins with the shard whose snapshot is oldest. Returns false if snapshots would only use up the room that new records need. */
   #begin(): boolean {
-    const { files } = this.#port;
-    const snapshots = newestSnapshots(files);
-    // nothing can be deleted until every shard has a snapshot
-    const shardsToWrite = Math.max(1, snapshots.filter((number) => number === 0).length);
-    const needed = (Math.min(this.#store.bytes, bytesOf(files)) * shardsToWrite) / SHARDS;
-    if (this.#isNearlyFull) this.#port.releaseReserve();
-    if (this.#port.freeBytes < needed) return this.#giveUp();
+    this.#useReserve();
+    if (this.#port.freeBytes < this.#neededBytes) return this.#giveUp();
+    const snapshots = newestSnapshots(this.#port.files);
     const shard = snapshots.indexOf(Math.min(...snapshots));
     this.#flushLog();
     if (!this.#port.beginSnapshot(shard)) return this.#giveUp();

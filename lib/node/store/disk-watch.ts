@@ -11,7 +11,7 @@ export type DiskStats = Pick<Stats, 'diskBytes' | 'diskWritten' | 'diskSyncMs' |
 
 export class DiskWatch {
   readonly #directory: string;
-  readonly #budget: number;
+  readonly #neededBytes: () => number;
   readonly #stats: DiskStats;
   readonly #warn: (text: string) => void;
   /** The free bytes and the history files together, at the last measurement. Infinity if the file system does not say. */
@@ -20,9 +20,10 @@ export class DiskWatch {
   readonly #syncs = new Set<{ readonly since: number }>();
   readonly #warnAt = { space: 0, sync: 0 };
 
-  constructor(directory: string, budget: number, stats: DiskStats, warn: (text: string) => void) {
+  /** `neededBytes` returns how much more room the history may need. */
+  constructor(directory: string, neededBytes: () => number, stats: DiskStats, warn: (text: string) => void) {
     this.#directory = directory;
-    this.#budget = budget;
+    this.#neededBytes = neededBytes;
     this.#stats = stats;
     this.#warn = warn;
   }
@@ -70,8 +71,9 @@ export class DiskWatch {
     const free = space.bavail * space.bsize;
     this.#stats.diskFreeBytes = free;
     this.#usableBytes = free + this.#stats.diskBytes;
-    if (this.#usableBytes >= this.#budget) return;
-    const [has, needs] = [Math.floor(free / MiB), Math.ceil((this.#budget - this.#stats.diskBytes) / MiB)];
+    const needed = this.#neededBytes();
+    if (free >= needed) return;
+    const [has, needs] = [Math.floor(free / MiB), Math.ceil(needed / MiB)];
     this.#warnOf(
       'space',
       `the disk of ${this.#directory} has ${has} MiB free, but history may need ${needs} MiB more, and a node that cannot write stops; make room, or lower --history-memory`,

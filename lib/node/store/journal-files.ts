@@ -24,6 +24,8 @@ import { Reserve } from './reserve.js';
 import { SnapshotFile } from './snapshot-file.js';
 
 const SYNC_INTERVAL_MS = 1_000;
+/** Room for the last entries that nodes send each other when they start on full disks. */
+const START_RESERVE_BYTES = 512 * 1024;
 
 /** Writing has failed. */
 export class HistoryError extends JournalError {
@@ -122,8 +124,12 @@ export class JournalFiles implements JournalPort {
     this.#lastNumber = files.at(-1)?.number ?? 0;
     this.#firstNumber = this.#lastNumber + 1;
     for (const { bytes } of files) stats.diskBytes += bytes;
-    const budget = options.historyMemory * DISK_BUDGET_FACTOR;
-    this.#watch = new DiskWatch(directory, budget, stats, (text) => events.onWarning(text, true));
+    this.#watch = new DiskWatch(
+      directory,
+      () => this.#neededBytes(),
+      stats,
+      (text) => events.onWarning(text, true),
+    );
     this.#manifest = new Manifest(directory, options);
     this.#reserve = new Reserve(directory, () => this.#watch.measureSpace());
     this.#historyMemory = options.historyMemory;
@@ -134,8 +140,25 @@ export class JournalFiles implements JournalPort {
     this.#watch.check();
     void this.#writeManifest();
     this.#startSync();
-    const reserveBytes = Math.min(this.#stats.diskBytes, this.#historyMemory) * RESERVE_SHARE;
-    if (this.freeBytes >= 2 * reserveBytes) this.#reserve.growTo(reserveBytes);
+    this.#growReserve();
+  }
+
+  /** The rest of the budget, or room to convert the imports if that is more. */
+  #neededBytes(): number {
+    const imported = this.#files.reduce((sum, { kind, bytes }) => sum + (kind === 'import' ? bytes : 0), 0);
+    const toConvert =
+      Math.min(imported, this.#historyMemory) * (1 + RESERVE_SHARE) - (this.#stats.diskBytes - imported);
+    return Math.max(this.#historyMemory * DISK_BUDGET_FACTOR - this.#stats.diskBytes - this.#reserve.bytes, toConvert);
+  }
+
+  get #snapshotReserveBytes(): number {
+    return Math.floor(Math.min(this.#stats.diskBytes, this.#historyMemory) * RESERVE_SHARE);
+  }
+
+  #growReserve(): void {
+    const bytes = START_RESERVE_BYTES + this.#snapshotReserveBytes;
+    // a conversion may need all the room
+    if (this.freeBytes >= 2 * bytes && this.#files.every(({ kind }) => kind !== 'import')) this.#reserve.growTo(bytes);
   }
 
   /** Before `restore`, the manifest of the previous process must stay. */
@@ -163,6 +186,7 @@ export class JournalFiles implements JournalPort {
   restore(core: Pick<Core, 'restore'>, now: number, isAlone = false): Restored {
     // a node that starts over has had a core before
     this.#discardSnapshot();
+    if (this.freeBytes < START_RESERVE_BYTES) this.#reserve.shrinkTo(this.#snapshotReserveBytes);
     const reader = new JournalReader(this.#directory, this.#files, isAlone, this.#events.onWarning);
     const restored = core.restore(reader.records(this.#manifest.read()), now, reader);
     this.#isRestored = true;
@@ -175,6 +199,7 @@ export class JournalFiles implements JournalPort {
     }
     this.#removeObsolete();
     if (this.#files.length === 0) this.#claimDirectory();
+    this.#growReserve();
     return { ...restored, damaged: restored.damaged + reader.damagedPlaces };
   }
 
@@ -322,7 +347,7 @@ export class JournalFiles implements JournalPort {
   }
 
   releaseReserve(): void {
-    this.#reserve.release();
+    this.#reserve.shrinkTo(0);
   }
 
   beginSnapshot(shard: number): boolean {

@@ -1,6 +1,6 @@
-/** The file `reserve` only takes up room. On a full disk a node deletes it to write snapshots, which then free more than they take. */
+/** The file `reserve` only takes up room, which a node on a full disk gets back to start, and to write snapshots. */
 import { randomBytes } from 'node:crypto';
-import { rmSync, statSync } from 'node:fs';
+import { statSync, truncateSync } from 'node:fs';
 import { appendFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -20,6 +20,10 @@ export class Reserve {
     this.#bytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Grows in the background, up to about this size. */
   growTo(bytes: number): void {
     this.#wantedBytes = bytes;
@@ -28,15 +32,15 @@ export class Reserve {
     });
   }
 
-  release(): void {
+  shrinkTo(bytes: number): void {
     this.#wantedBytes = 0;
-    if (this.#bytes === 0) return;
+    if (this.#bytes <= bytes) return;
     try {
-      rmSync(this.#path, { force: true });
+      truncateSync(this.#path, bytes);
     } catch {
       return;
     }
-    this.#bytes = 0;
+    this.#bytes = bytes;
     this.#onResized();
   }
 
