@@ -110,8 +110,8 @@ for (const [load, channelOf] of Object.entries(LOADS)) {
 
 test('on a disk that is smaller than the budget, the journal stays smaller too', (t) => {
   const node = startNode();
+  node.journal.diskBytes = 1.5 * MEMORY;
   for (let i = 0; i < 8_000; i++) {
-    node.journal.freeBytes = 1.5 * MEMORY - node.journal.files.reduce((sum, { bytes }) => sum + bytes, 0);
     node.publish(`room:${i % 300}`, 1_000);
     node.turn(2);
   }
@@ -170,11 +170,11 @@ test('an import is replaced by snapshots, but only once they fit on the disk', (
   for (let i = 0; i < 200; i++) first.publish(`room:${i}`, 1_000);
   first.turn();
   const journal = new MemoryJournal(importOf(Array.from(first.channels.backup(), (record) => Buffer.from(record))));
-  journal.freeBytes = 100_000;
+  journal.diskBytes = journal.files[0]!.bytes + 100_000;
   const node = startNode(journal);
   for (let i = 0; i < 100; i++) node.turn(100);
   t.is(journal.peakBytes, 0);
-  journal.freeBytes = 400_000;
+  journal.diskBytes += 300_000;
   for (let i = 0; i < 200; i++) node.turn(100);
   t.deepEqual(
     journal.files.map(({ kind }) => kind),
@@ -191,11 +191,11 @@ test('a conversion with little room is finished before new messages have taken i
   }
   const journal = new MemoryJournal(importOf(Array.from(first.channels.backup(), (record) => Buffer.from(record))));
   const disk = journal.files[0]!.bytes + 1.25 * MEMORY;
+  journal.diskBytes = disk;
   journal.isSlow = true;
   const node = startNode(journal);
-  for (let i = 0; i < 4_000; i++) {
-    journal.freeBytes = disk - journal.files.reduce((sum, { bytes }) => sum + bytes, 0);
-    node.publish(`room:${i % 300}`, 1_000);
+  for (let i = 0; i < 100; i++) {
+    for (let k = 0; k < 40; k++) node.publish(`room:${(i + k) % 300}`, 1_000);
     node.turn(0);
   }
   t.true(journal.peakBytes <= disk, `${journal.peakBytes / disk}`);

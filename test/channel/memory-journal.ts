@@ -13,7 +13,8 @@ export function importOf(records: Uint8Array[]): MemoryFile[] {
 export class MemoryJournal implements JournalPort {
   readonly files: MemoryFile[];
   lastNumber: number;
-  freeBytes = Number.POSITIVE_INFINITY;
+  /** The size of the disk. Writes beyond it succeed, and show in `peakBytes`. */
+  diskBytes = Number.POSITIVE_INFINITY;
   appended = 0;
   synced = 0;
   /** With a slow disk, only `finishSync` and `saveSnapshotNow` get anything onto it. */
@@ -54,8 +55,15 @@ export class MemoryJournal implements JournalPort {
   #write(file: MemoryFile, record: Uint8Array): void {
     file.records.push(Uint8Array.from(record));
     file.bytes += record.length;
-    const bytes = this.files.reduce((sum, { bytes }) => sum + bytes, this.#snapshot?.bytes ?? 0);
-    this.peakBytes = Math.max(this.peakBytes, bytes);
+    this.peakBytes = Math.max(this.peakBytes, this.#usedBytes);
+  }
+
+  get #usedBytes(): number {
+    return this.files.reduce((sum, { bytes }) => sum + bytes, this.#snapshot?.bytes ?? 0);
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.diskBytes - this.#usedBytes);
   }
 
   sync(): void {

@@ -153,19 +153,23 @@ export class Compaction {
 
   #keepUp(added: number): void {
     const { now } = this.#slices;
-    const { files } = this.#port;
-    const peak = this.#peakOf(files.filter(({ kind }) => kind !== 'import'));
-    const mustBlock =
-      (peak > this.#budget * BLOCKING_SHARE || (this.#lacksRoom && this.#hasWaste)) && now >= this.#retryAt;
-    const isEarly = this.#isEarly;
-    if (mustBlock && (this.#snapshot !== null || this.#port.isSavingSnapshot || this.#begin())) {
-      this.#write(NEVER);
-      this.#port.saveSnapshotNow();
-    } else if (this.#snapshot === null) {
-      if (isEarly || this.#debt >= this.#stepBytes) this.#wakeAt = Math.min(this.#wakeAt, now);
+    if (now >= this.#retryAt) {
+      const peak = this.#peakOf(this.#port.files.filter(({ kind }) => kind !== 'import'));
+      if (peak > this.#budget * BLOCKING_SHARE) this.#saveOneNow();
+      for (let i = 0; i < SHARDS && this.#mustMakeRoom && now >= this.#retryAt; i++) this.#saveOneNow();
+    }
+    if (!this.#isEarly && this.#debt < this.#stepBytes) {
       // no check is needed until the journal has grown noticeably
-      else this.#checkAtDebt = this.#debt + Math.min(this.#stepBytes, this.#usableBytes * EARLY_STEP_SHARE) / 4;
-    } else if (isEarly || this.#debt >= this.#stepBytes) this.#write(added * LATE_BYTES_PER_BYTE);
+      this.#checkAtDebt = this.#debt + Math.min(this.#stepBytes, this.#usableBytes * EARLY_STEP_SHARE) / 4;
+    } else if (this.#snapshot === null) this.#wakeAt = Math.min(this.#wakeAt, now);
+    else this.#write(added * LATE_BYTES_PER_BYTE);
+  }
+
+  /** Blocks until the present snapshot, or a new one, is on the disk. */
+  #saveOneNow(): void {
+    if (this.#snapshot === null && !this.#port.isSavingSnapshot && !this.#begin()) return;
+    this.#write(NEVER);
+    this.#port.saveSnapshotNow();
   }
 
   // when a snapshot is due
@@ -207,6 +211,11 @@ export class Compaction {
   /** New records are about to take that room. */
   get #lacksRoom(): boolean {
     return this.#port.freeBytes < this.#neededBytes + Math.max(this.#store.bytes / SHARDS, FREE_BYTES_MIN);
+  }
+
+  /** The first round of snapshots frees little, but later there would be no room for it. */
+  get #mustMakeRoom(): boolean {
+    return this.#lacksRoom && (this.#hasWaste || newestSnapshots(this.#port.files).includes(0));
   }
 
   /** A node whose history outgrows its disk must stop with its reserve, so that it can start with less memory for history. */
