@@ -71,11 +71,25 @@ export function hash32(text: string, seed = 0): number {
       shift += width - 32;
     } else shift += width;
   }
-  if (shift > 0) {
-    const scrambled = Math.imul(block, C1);
-    hash ^= Math.imul((scrambled << 15) | (scrambled >>> 17), C2);
-  }
-  return mix32(hash ^ bytes) >>> 0;
+  return finish(hash, block, bytes);
+}
+
+/** `hash32` of the text that these bytes encode. */
+export function hash32OfBytes(bytes: Uint8Array, start: number, length: number, seed: number): number {
+  const end = start + length;
+  let hash = seed | 0;
+  let at = start;
+  for (; at + 4 <= end; at += 4)
+    hash = mixBlock(hash, bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24));
+  let tail = 0;
+  for (let shift = 0; at < end; shift += 8) tail |= bytes[at++]! << shift;
+  return finish(hash, tail, length);
+}
+
+/** `tail`: the bytes after the last whole block; 0 if there are none. */
+function finish(hash: number, tail: number, length: number): number {
+  const scrambled = Math.imul(tail, C1);
+  return mix32(hash ^ Math.imul((scrambled << 15) | (scrambled >>> 17), C2) ^ length) >>> 0;
 }
 
 /** The slot of a channel. `slots`, the number of slots, is a power of two. */

@@ -141,11 +141,11 @@ export const ROWS_OF_CHANNELS: readonly StoreRow[] = [
       const max = lowered(t, 'removedIdsMax');
       const ids = new KnownIds();
       const hashes: Record<string, number> = { '': 1, bob: 2 };
-      for (const [user, hash] of Object.entries(hashes)) ids.markRemoved(hash, { user });
+      for (const [user, hash] of Object.entries(hashes)) ids.markRemoved(hash, { user, slot: 0 });
       const eve = { user: 'eve' };
       const hashOf = (i: number): number => i * 2_654_435_761;
-      for (let i = 1; i <= 3 * max; i++) ids.markRemoved(hashOf(i), eve);
-      return servedBy((user) => ids.has(hashes[user] ?? hashOf(max)));
+      for (let i = 1; i <= 3 * max; i++) ids.markRemoved(hashOf(i), { ...eve, slot: 0 });
+      return servedBy((user) => ids.has(hashes[user] ?? hashOf(max), 0));
     },
   ],
   [

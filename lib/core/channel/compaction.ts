@@ -17,7 +17,7 @@ export const RESERVE_SHARE = 2 / SHARDS;
  * All shards get a snapshot before the log files grow to this share of the memory. More would save writes, but a start has to
  * read half of the log files, and that takes longer than reading snapshots.
  */
-const LOGS_SHARE_MAX = 1 / 2;
+const LOGS_SHARE_MAX = 1 / 3;
 /** In all snapshots together, the ids of removed messages take at most this share of the memory. */
 const IDS_SHARE = 1 / 16;
 const ID_BYTES = 8;

@@ -11,7 +11,7 @@ import { STAMPS_PER_MS } from '../../wire/entry-bytes.js';
 import type { EntryReader } from '../../wire/entry-reader.js';
 import type { Slot } from '../../wire/ids.js';
 import type { RemovedUpTo } from '../../wire/push.js';
-import { hashOfId, KnownIds } from '../memory/known-ids.js';
+import { hashOfEntryId, hashOfId, KnownIds } from '../memory/known-ids.js';
 import { RemovedIdsBySlot } from '../memory/removed-ids.js';
 import type { UserBytes } from '../memory/user-bytes.js';
 import { COST, type Slices, type Work } from '../slices.js';
@@ -102,7 +102,7 @@ export class Deduplicator {
     }
     const hasId = ownsId(entry, channel.clearedStamp);
     // a removed id alone makes no duplicate, because the owner may have forgotten it sooner than this node
-    if (hasId && this.#ids.add(hashOf(channel, entry))) mayBeKnown = true;
+    if (hasId && this.#ids.add(hashOfHeld(channel, entry), entry.slot)) mayBeKnown = true;
     if (!mayBeKnown) return null;
     const { user, publisher, seq } = entry;
     const other = this.#entries.find(channel, { user, publisher, seq, explicitId: hasId ? entry.explicitId : '' });
@@ -149,7 +149,7 @@ export class Deduplicator {
     if (entry.seq > 0) recordRemoved(this.#producerOf(channel, entry, now), entry.seq, entry.stamp);
     const hasId = ownsId(entry, channel.clearedStamp);
     if (hasId) {
-      this.#markRemoved(channel, entry, hashOf(channel, entry), id);
+      this.#markRemoved(channel, entry, hashOfHeld(channel, entry), id);
     } else if (this.#freeing.size > 0) {
       // `#deleteOldHashes` will not find this entry any more
       for (const before of this.#freeing.get(channel) ?? []) this.#deleteHash(channel, entry, before);
@@ -168,11 +168,15 @@ export class Deduplicator {
   }
 
   isKnownWinner(channel: Channel, claim: Entry): boolean {
-    return this.#ids.has(hashOfWinner(channel, claim));
+    return this.#has(channel, hashOfWinner(channel, claim));
+  }
+
+  #has({ slot }: Channel, hash: number): boolean {
+    return this.#ids.has(hash, slot.number);
   }
 
   #markRemoved(channel: Channel, entry: EntryReader, hash: number, id: RemovedId): void {
-    if (id === 'free') return this.#ids.delete(hash);
+    if (id === 'free') return this.#ids.delete(hash, entry.slot);
     this.#ids.markRemoved(hash, entry);
     if (id === 'pass on') this.#removedIds.add(channel.slot.number, hash);
   }
@@ -184,7 +188,7 @@ export class Deduplicator {
 
   learnRemovedIds(slot: Slot, hashes: readonly number[]): void {
     for (const hash of hashes) {
-      if (this.#ids.has(hash)) continue;
+      if (this.#ids.has(hash, slot)) continue;
       this.#ids.addRemoved(hash);
       this.#removedIds.add(slot, hash);
     }
@@ -205,7 +209,7 @@ export class Deduplicator {
     for (const address of this.#entries.between(channel, stamp + 1, Number.POSITIVE_INFINITY)) {
       const entry = this.#entries.at(address);
       this.#deleteHash(channel, entry, before);
-      if (!entry.isDeletion && ownsId(entry, stamp)) this.#ids.add(hashOf(channel, entry));
+      if (!entry.isDeletion && ownsId(entry, stamp)) this.#ids.add(hashOfHeld(channel, entry), entry.slot);
       if (entry.isDuplicate && !entry.isDeletion && this.#showIfFreed(channel, address, stamp)) shown.push(address);
     }
     this.#slices.start(this.#deleteOldHashes(channel, before, stamp));
@@ -236,7 +240,8 @@ export class Deduplicator {
   }
 
   #deleteHash(channel: Channel, entry: EntryReader, clearedStamp: number): void {
-    if (!entry.isDeletion && ownsId(entry, clearedStamp)) this.#ids.delete(hashOf(channel, entry, clearedStamp));
+    if (!entry.isDeletion && ownsId(entry, clearedStamp))
+      this.#ids.delete(hashOfHeld(channel, entry, clearedStamp), entry.slot);
   }
 
   // entries that other nodes have removed
@@ -301,7 +306,7 @@ export class Deduplicator {
     if (!hasKnownNumber && !hasKnownId && !precedesDeletion) return null;
 
     const address = this.#entries.find(channel, entry, precedesClearing ? 0 : channel.clearedStamp);
-    const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#ids.has(hashOfForgotten(channel)));
+    const hasRemovedId = hasKnownId && !(channel.clearedStamp === 0 && this.#has(channel, hashOfForgotten(channel)));
     const wasRemoved = hasRemovedId || wasCleared || (hasKnownNumber && entry.seq <= producer.removedSeq);
     if (address === undefined && !wasRemoved) return null;
     if (!precedesDeletion && this.#isDeleted(channel, entry, address)) return 'deleted';
@@ -316,7 +321,7 @@ export class Deduplicator {
   #wasRemovedAndCleared(channel: Channel, request: EntryRequest): boolean {
     const { entry } = request;
     const hasFreedId = ({ before, stamp }: Clearing): boolean =>
-      this.#ids.has(hashOf(channel, entry, before)) || this.#ids.has(hashOfCleared(channel, entry, stamp));
+      this.#has(channel, hashOf(channel, entry, before)) || this.#has(channel, hashOfCleared(channel, entry, stamp));
     const clearings = entry.explicitId === '' ? [] : (this.#lastClearings.get(channel) ?? []);
     return clearings.some((clearing) => wasTriedBefore(clearing, request) && hasFreedId(clearing));
   }
@@ -333,7 +338,7 @@ export class Deduplicator {
   #isDeleted(channel: Channel, entry: Entry, address: number | undefined): boolean {
     if (address !== undefined) return this.#entryAt(channel, address).isErased;
     const hasOwnDeletion = (channel.deletionNaming(entry.id)?.stamp ?? 0) > channel.clearedStamp;
-    return hasOwnDeletion || this.#ids.has(hashOfDeleted(channel, entry));
+    return hasOwnDeletion || this.#has(channel, hashOfDeleted(channel, entry));
   }
 
   /** Whether a reader already has the message of this entry from another entry. `has` tells which entries the reader has. */
@@ -345,7 +350,7 @@ export class Deduplicator {
 
   /** Whether a message with this id is in history, or was until recently. */
   #hasId(channel: Channel, message: Identified): boolean {
-    return this.#ids.has(hashOf(channel, message));
+    return this.#has(channel, hashOf(channel, message));
   }
 
   // producers
@@ -423,6 +428,11 @@ function wasTriedBefore(deletion: Pick<Deletion, 'askedAt'> | undefined, { first
 /** A deletion always has the seed 0, so that a retry of a clearing is recognised after that clearing. */
 function hashOf(channel: Channel, { user, explicitId, kind }: Identified, clearedStamp = channel.clearedStamp): number {
   return hashOfId(channel.name, user, explicitId, kind === 'deletion' ? 0 : seedOf(clearedStamp));
+}
+
+/** The same for a stored entry that has an explicit id. */
+function hashOfHeld(channel: Channel, entry: EntryReader, clearedStamp = channel.clearedStamp): number {
+  return hashOfEntryId(entry, entry.isDeletion ? 0 : seedOf(clearedStamp));
 }
 
 /** A second hash of a removed message, which records that it was deleted. */

@@ -3,11 +3,16 @@
  * arrays: an id takes 12 to 24 bytes, where a map of strings takes a hundred. With ten million ids, a new one is mistaken
  * for a known one with a probability of 1 in 900 million.
  */
+import type { EntryReader } from '../../wire/entry-reader.js';
+import type { Slot } from '../../wire/ids.js';
 import { LIMITS } from '../../wire/limits.js';
-import { hash32 } from '../../wire/slot.js';
+import { hash32, hash32OfBytes } from '../../wire/slot.js';
 import { QueueShares } from './fair-shares.js';
 
 const SIZE_INITIAL = 64;
+
+/** As many as the journal has shards, so that a start fills one table after the other, which fits into the processor's cache. */
+const HELD_TABLES = 16;
 
 /** After the table has grown, each `add` migrates this many old buckets. With 2 or more, all migrate before it grows again. */
 const MOVED_PER_ADD = 4;
@@ -35,26 +40,29 @@ class HashSet {
     return this.#buckets[bucketOf(hash, this.#buckets)] !== 0 || this.#previous[bucketOf(hash, this.#previous)] !== 0;
   }
 
-  add(hash: number): void {
+  /** Returns whether the hash is new. */
+  add(hash: number): boolean {
     if (this.#previous !== NOTHING_TO_MOVE) this.#moveSome();
-    if (this.has(hash)) return;
+    if (this.has(hash)) return false;
     if (++this.#size * 3 > this.#buckets.length * 2) {
       this.#previous = this.#buckets;
       this.#buckets = new Float64Array(this.#previous.length * 2);
       this.#moved = 0;
     }
     this.#buckets[bucketOf(hash, this.#buckets)] = hash;
+    return true;
   }
 
-  delete(hash: number): void {
-    if (!this.has(hash)) return;
+  /** Returns whether the hash was there. */
+  delete(hash: number): boolean {
+    if (!this.has(hash)) return false;
     this.#size--;
     const oldBucket = bucketOf(hash, this.#previous);
     if (this.#previous[oldBucket] !== 0) this.#previous[oldBucket] = DELETED;
     const buckets = this.#buckets;
     const mask = buckets.length - 1;
     let free = bucketOf(hash, buckets);
-    if (buckets[free] === 0) return;
+    if (buckets[free] === 0) return true;
     // move later hashes into the free bucket, so that a search can still stop at the first free one
     for (let at = (free + 1) & mask; buckets[at] !== 0; at = (at + 1) & mask) {
       const ideal = buckets[at]! & mask;
@@ -63,6 +71,7 @@ class HashSet {
       free = at;
     }
     buckets[free] = 0;
+    return true;
   }
 
   /** The hashes also stay in the previous table, so that searches there still work. */
@@ -118,7 +127,8 @@ export class RecentIds {
 
 /** The ids that apps chose for the messages in history, and for those that were removed recently. */
 export class KnownIds {
-  readonly #held = new HashSet();
+  readonly #held = Array.from({ length: HELD_TABLES }, () => new HashSet());
+  #heldCount = 0;
   /** For the few ids that several entries share: the number of those entries, minus one. */
   readonly #duplicates = new Map<number, number>();
   /** Ids of messages that retention removed, kept for at least one period, unless there are too many. */
@@ -129,31 +139,35 @@ export class KnownIds {
 
   /** Number of ids of messages in history. */
   get heldCount(): number {
-    return this.#held.size;
+    return this.#heldCount;
   }
 
-  has(hash: number): boolean {
-    return this.#held.has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true;
+  /** `slot` is that of the message's channel, here and below. */
+  has(hash: number, slot: Slot): boolean {
+    return (
+      this.#held[slot % HELD_TABLES]!.has(hash) || this.#removed.has(hash) || this.#removedOfHeavy?.has(hash) === true
+    );
   }
 
   /** Call it for each entry with the id, which stays taken until `delete` was called as often. Returns whether another has it. */
-  add(hash: number): boolean {
-    const { size } = this.#held;
-    this.#held.add(hash);
-    if (this.#held.size > size) return false;
+  add(hash: number, slot: Slot): boolean {
+    if (this.#held[slot % HELD_TABLES]!.add(hash)) {
+      this.#heldCount++;
+      return false;
+    }
     this.#duplicates.set(hash, (this.#duplicates.get(hash) ?? 0) + 1);
     return true;
   }
 
-  delete(hash: number): void {
+  delete(hash: number, slot: Slot): void {
     const duplicates = this.#duplicates.size === 0 ? undefined : this.#duplicates.get(hash);
-    if (duplicates === undefined) this.#held.delete(hash);
+    if (duplicates === undefined) this.#heldCount -= Number(this.#held[slot % HELD_TABLES]!.delete(hash));
     else if (duplicates === 1) this.#duplicates.delete(hash);
     else this.#duplicates.set(hash, duplicates - 1);
   }
 
-  markRemoved(hash: number, message: { readonly user: string }): void {
-    this.delete(hash);
+  markRemoved(hash: number, message: { readonly user: string; readonly slot: Slot }): void {
+    this.delete(hash, message.slot);
     if (this.#shares.tryAdd(message, this.#removed.latestCount)) return this.#removed.add(hash);
     this.#removedOfHeavy ??= new RecentIds(LIMITS.removedIdsMax);
     this.#removedOfHeavy.add(hash);
@@ -178,5 +192,15 @@ export class KnownIds {
 export function hashOfId(channel: string, user: string, id: string, seed = 1): number {
   const low = hash32(id, hash32(user, hash32(channel, seed)));
   const high = hash32(id, low) & 0x1f_ffff;
+  return high * 2 ** 32 + low + 1;
+}
+
+/** `hashOfId` for the explicit id of an entry. It creates no strings, which halves its time. */
+export function hashOfEntryId(entry: EntryReader, seed: number): number {
+  const { buffer, channelAt, userAt, idAt } = entry;
+  const ofChannel = hash32OfBytes(buffer, channelAt + 1, buffer[channelAt]!, seed);
+  const ofUser = hash32OfBytes(buffer, userAt + 1, entry.hasUser ? buffer[userAt]! : 0, ofChannel);
+  const low = hash32OfBytes(buffer, idAt + 1, buffer[idAt]!, ofUser);
+  const high = hash32OfBytes(buffer, idAt + 1, buffer[idAt]!, low) & 0x1f_ffff;
   return high * 2 ** 32 + low + 1;
 }

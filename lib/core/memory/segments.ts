@@ -31,7 +31,7 @@ const SEGMENT_BYTES = 256 * 1024;
 const SEGMENTS_PER_ORDINARY_BUFFER = 4;
 /** Space of removed entries is reclaimed when it is more than this, and more than a quarter of what is held. */
 const WASTED_BYTES_MIN = 1024 * 1024;
-const STAMP_SAMPLES = 8_192;
+const SAMPLED = { segments: 128, stamps: 8_192 } as const;
 
 export interface Segment {
   readonly buffer: Buffer;
@@ -227,15 +227,18 @@ export class Segments {
     return -1;
   }
 
-  /** About this share of the held bytes have lower stamps than the result. It visits every entry. */
+  /** About this share of the held bytes have lower stamps than the result, judging by a sample of the segments. */
   stampAtShare(share: number): number {
+    const segments = this.#segments.filter((segment) => segment !== null);
+    const stride = Math.ceil(segments.length / SAMPLED.segments);
+    const sampled = segments.filter((_, i) => i % stride === 0);
+    const interval = sampled.reduce((sum, { heldBytes }) => sum + heldBytes, 0) / SAMPLED.stamps;
     const stamps: number[] = [];
-    const interval = this.#heldBytes / STAMP_SAMPLES;
     let bytes = 0;
-    for (const segment of this.#segments) {
-      for (let at = 0; segment !== null && at < segment.end; at += lengthAt(segment.buffer, at)) {
-        if (!isRemovedAt(segment.buffer, at)) bytes += lengthAt(segment.buffer, at);
-        while (bytes > (stamps.length + 0.5) * interval) stamps.push(stampAt(segment.buffer, at));
+    for (const { buffer, end } of sampled) {
+      for (let at = 0; at < end; at += lengthAt(buffer, at)) {
+        if (!isRemovedAt(buffer, at)) bytes += lengthAt(buffer, at);
+        while (bytes > (stamps.length + 0.5) * interval) stamps.push(stampAt(buffer, at));
       }
     }
     return stamps.sort((a, b) => a - b)[Math.floor(share * stamps.length)] ?? 0;
