@@ -54,10 +54,10 @@ test('a deleted message stays deleted after a restart, and its text is not on di
   const second = await startNode(t, { data });
   t.deepEqual(await idsOf(second), ['a']);
   const files = () => readdirSync(data).filter((name) => name.startsWith('history'));
-  // a starting node rewrites its journal in the background, and then removes the old one
-  await until(() => files().length === 1);
+  // after its start, a node replaces files with deleted messages by snapshots
+  await until(() => !files().includes('history-000001.log'));
   await second.close({ drain: false });
-  const text = await readFile(join(data, files()[0]!), 'latin1');
+  const text = (await Promise.all(files().map((name) => readFile(join(data, name), 'latin1')))).join();
   t.true(text.includes('the secret of a'));
   t.false(text.includes('the secret of b'));
 });
