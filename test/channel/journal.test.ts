@@ -10,8 +10,8 @@ import { buildTable } from '../../lib/core/table/table.js';
 import { newEntry } from '../../lib/wire/entry-bytes.js';
 import { lengthAt } from '../../lib/wire/entry-head.js';
 import type { Generation, NodeId } from '../../lib/wire/ids.js';
+import { importOf, MemoryJournal } from '../sim/memory-journal.js';
 import { SeededRandom } from '../sim/world-random.js';
-import { importOf, MemoryJournal } from './memory-journal.js';
 
 const SELF = { id: 'n1' as NodeId, generation: 1 as Generation };
 const TABLE = buildTable({ slots: 256, copies: 1, loadTolerance: 0 }, [

@@ -17,8 +17,8 @@ import type { Generation, NodeId } from '../../lib/wire/ids.js';
 import { formatPosition, type Position, parsePosition } from '../../lib/wire/position.js';
 import { readFacts, readRun } from '../../lib/wire/push.js';
 import type { ReplicationMessage } from '../../lib/wire/replication.js';
+import { MemoryJournal } from '../sim/memory-journal.js';
 import { SeededRandom } from '../sim/world-random.js';
-import { MemoryJournal } from './memory-journal.js';
 
 const NODES = ['n1', 'n2', 'n3'] as const;
 const PARAMETERS = { slots: 16, copies: 2, loadTolerance: 0 };

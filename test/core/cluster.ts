@@ -16,7 +16,6 @@ import type { AppendResult, Entry } from '../../lib/core/types.js';
 import type { ServerMessage } from '../../lib/wire/client.js';
 import { type NewMessage, positionAfter } from '../../lib/wire/entry.js';
 import type { MessageKind } from '../../lib/wire/message-kind.js';
-import { MemoryJournal } from '../channel/memory-journal.js';
 import {
   fakeSignature,
   idOfKey,
@@ -24,6 +23,7 @@ import {
   keyOfNumber,
   verifyFakeSignature,
 } from '../sim/membership/member-program.js';
+import { MemoryJournal } from '../sim/memory-journal.js';
 import { SCALING_DEFAULTS } from '../sim/scaling-defaults.js';
 import { SeededRandom } from '../sim/world-random.js';
 

@@ -1,7 +1,7 @@
 /** With `fsync: 'always'`, what a publisher or a reader has got is on the disks of `acks` nodes. */
 import test from 'ava';
 import { JournalError } from '../../lib/core/errors.js';
-import { MemoryJournal } from '../channel/memory-journal.js';
+import { MemoryJournal } from '../sim/memory-journal.js';
 import { SeededRandom } from '../sim/world-random.js';
 import { TestCluster } from './cluster.js';
 

@@ -1,6 +1,6 @@
 /** The journal of a simulated node, on the disk of its host. */
 
-import { type MemoryFile, MemoryJournal } from '../../channel/memory-journal.js';
+import { type MemoryFile, MemoryJournal } from '../memory-journal.js';
 import type { ProcessPorts } from '../world-hosts.js';
 
 export function journalFilesOn({ disk }: Pick<ProcessPorts, 'disk'>): MemoryFile[] {

@@ -3,10 +3,10 @@
 import { ruleOf } from '../../../lib/core/channel/options.js';
 import { TIMINGS } from '../../../lib/core/membership/options.js';
 import type { Core } from '../../../lib/core/node.js';
-import { importOf } from '../../channel/memory-journal.js';
 import { journalFilesOn } from '../delivery/disk.js';
 import { DeliveryNodeProgram } from '../delivery/node-program.js';
 import type { Print, SimViolation } from '../family.js';
+import { importOf } from '../memory-journal.js';
 import { Callers } from '../model/callers.js';
 import { describeHistory, NEVER, type Outage, textsIn, type UserHistory } from '../model/history.js';
 import { ManyReaders } from '../model/many-readers.js';
