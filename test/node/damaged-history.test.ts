@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
+import { connect } from '../../lib/client/index.js';
 import { createNode, type GivenOptions } from '../../lib/index.js';
 import type { Node } from '../../lib/node/node.js';
 import { journalFilesIn } from '../../lib/node/store/directory.js';
@@ -61,6 +62,15 @@ test('a single node gives each reader from before the damage one gap, also after
   t.like(await read(second, 'other', 'after=start'), { texts: [], gap: true });
   const later = await second.publish('room', 'two');
   t.like(await read(second, 'room', `after=${later.position}`), { gap: false });
+  const client = connect(second.url);
+  t.teardown(() => client.close());
+  const gapOfClient = await new Promise<{ position: string }>((resolve) =>
+    client.subscribe('room', { after: position }).on('gap', resolve),
+  );
+  t.true(
+    gapOfClient.position.includes(later.position.slice(2, 10)),
+    'a moving client keeps what it has read of the new log',
+  );
   const gaps = { pattern: 0, channel: 0, fromNow: 0 };
   second.subscribe({ match: '*' }, { after: patternPosition }).on('gap', () => gaps.pattern++);
   const channel = second.subscribe('room', { after: position }).on('gap', () => gaps.channel++);

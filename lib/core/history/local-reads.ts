@@ -18,6 +18,7 @@ import {
   EMPTY_POSITION,
   lastEntryOf,
   lostName,
+  NEWEST_LOGS,
   othersIn,
   type Position,
   readUpTo,
@@ -181,7 +182,19 @@ export class LocalReads {
   #gapAt(name: string, position: Position, evidence: GapEvidence): Gap | null {
     const mayHaveLostHistory = evidence.wantsBeginning === true && this.#mayHaveLostHistory(this.#slotOf(name));
     const reason = gapReasonOf({ ...evidence, hasFirstMessage: this.#hasFirstMessage(name), mayHaveLostHistory });
-    return reason === null ? null : { reason, position: shortened(position) };
+    if (reason === null) return null;
+    return { reason, position: shortened(evidence.wasDamaged ? this.#withAllLogs(name, position) : position) };
+  }
+
+  /**
+   * A client forgets the logs that the gap `lost` does not name. But if it is moving, it may have read further on its old connection,
+   * and would then get those messages twice.
+   */
+  #withAllLogs(name: string, position: Position): Position {
+    const logs = (this.#store.channel(name)?.parts ?? []).map(({ log }) => log.id);
+    const unread = logs.filter((id) => lastEntryOf(position, id) === 0).map((id) => [id, 0] as const);
+    // with that many names, older logs would count as read
+    return position.size + unread.length < NEWEST_LOGS ? new Map([...position, ...unread]) : position;
   }
 
   #slotOf(name: string): Slot {
