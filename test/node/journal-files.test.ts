@@ -2,7 +2,18 @@
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, mkdtemp, readdir, readFile, rm, stat, truncate, unlink, writeFile } from 'node:fs/promises';
+import {
+  appendFile,
+  copyFile,
+  mkdtemp,
+  readdir,
+  readFile,
+  rm,
+  stat,
+  truncate,
+  unlink,
+  writeFile,
+} from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -204,6 +215,23 @@ test('a write that a kill has ended at the border of a page is no loss, and its 
   await writeSnapshots(store);
   await store.close();
   t.is((await filesOf(path)).length, SHARDS);
+});
+
+test('with fsync always, a cut in what was not on the disk is no loss, but one in what was is', async (t) => {
+  const path = await directory(t);
+  const first = await open(t, path, { fsync: 'always' });
+  restore(first.store);
+  first.store.append(Buffer.from('acknowledged'));
+  await first.store.close();
+  const file = join(path, 'history-000001.log');
+  const { size } = await stat(file);
+  await appendFile(file, 'a part');
+  for (const hasLostRecords of [false, true]) {
+    const { store } = await open(t, path, { fsync: 'always' });
+    t.like(restore(store), { hasLostRecords });
+    await store.close();
+    await truncate(file, size - 1);
+  }
 });
 
 test('a node warns if its disk is too small for the budget', async (t) => {

@@ -73,6 +73,7 @@ export class JournalFiles implements JournalPort {
   readonly #openLogs = new Map<number, OpenFile>();
   #snapshot: SnapshotFile | null = null;
   #isRestored = false;
+  #areFoundSynced = false;
   #appended = 0;
   #synced = 0;
   /** The highest `appended` for which the core waits. */
@@ -96,10 +97,14 @@ export class JournalFiles implements JournalPort {
       lock = await lockDirectory(directory);
       const files = findFiles(directory, options);
       await removeUnfinished(directory);
-      // a process that was killed has left its last records to the operating system
-      if (options.fsync === 'always') await Promise.all(files.map(({ path }) => syncToDisk(path)));
       const journal = new JournalFiles(directory, options, events, stats, lock, files);
       journal.#watch.check();
+      const syncing = journal.#syncFound();
+      if (options.fsync === 'always') await syncing;
+      else
+        journal.#track(
+          syncing.catch((error: Error) => events.onWarning(`could not sync ${directory}: ${error.message}`, true)),
+        );
       return journal;
     } catch (error) {
       await lock?.release();
@@ -130,10 +135,20 @@ export class JournalFiles implements JournalPort {
       stats,
       (text) => events.onWarning(text, true),
     );
-    this.#manifest = new Manifest(directory, options);
+    this.#manifest = new Manifest(directory, options, options.fsync === 'always');
     this.#reserve = new Reserve(directory, () => this.#watch.measureSpace());
     this.#historyMemory = options.historyMemory;
     this.#timer = setInterval(() => this.#everySecond(), SYNC_INTERVAL_MS).unref();
+  }
+
+  /** A process that was killed has left its last records to the operating system. */
+  async #syncFound(): Promise<void> {
+    for (const { path } of [...this.#files]) {
+      // a snapshot may have replaced the file meanwhile
+      await syncToDisk(path).catch((error: NodeJS.ErrnoException) => error.code === 'ENOENT' || Promise.reject(error));
+    }
+    if (this.#files.length > 0) await syncDirectory(this.#directory);
+    this.#areFoundSynced = true;
   }
 
   #everySecond(): void {
@@ -163,7 +178,7 @@ export class JournalFiles implements JournalPort {
 
   /** Before `restore`, the manifest of the previous process must stay. */
   async #writeManifest(): Promise<void> {
-    if (!this.#isRestored) return;
+    if (!this.#isRestored || !this.#areFoundSynced) return;
     const own = this.#files.filter(({ kind }) => kind !== 'import');
     await this.#manifest.write(
       own.map(({ number, bytes }) => [number, this.#openLogs.get(number)?.syncedBytes ?? bytes]),

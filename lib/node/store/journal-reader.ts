@@ -4,7 +4,7 @@ import { currentRecords, type JournalFile, newestSnapshots } from '../../core/ch
 import { journalFile, journalFilesIn } from './directory.js';
 import type { Header, JournalScope } from './header.js';
 import { Format1Converter } from './legacy.js';
-import type { FileSize } from './manifest.js';
+import type { Listing } from './manifest.js';
 import { type Damage, readHeader, recordsOf } from './records.js';
 
 /** The last record of a snapshot. As a part of a push its length would be too long, so it cannot be mistaken for one. */
@@ -52,6 +52,7 @@ export class JournalReader {
   readonly #converter = new Format1Converter();
   /** Reading goes on after a damaged record. With other nodes it must not, because they only send what follows the end of a log. */
   readonly #salvages: boolean;
+  #awaitedSync = false;
   #damagedPlaces = 0;
   #hasLostRecords = false;
 
@@ -82,13 +83,14 @@ export class JournalReader {
     return this.#salvages && this.#hasLostRecords;
   }
 
-  /** The oldest file first. Warns about damage. `expected`: the files of the manifest. */
-  *records(expected: readonly FileSize[]): Generator<Uint8Array> {
-    this.#checkNothingIsMissing(expected);
+  /** The oldest file first. Warns about damage. `listing`: the content of the manifest. */
+  *records(listing: Listing): Generator<Uint8Array> {
+    this.#awaitedSync = listing.awaitedSync;
+    this.#checkNothingIsMissing(listing);
     yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
   }
 
-  #checkNothingIsMissing(expected: readonly FileSize[]): void {
+  #checkNothingIsMissing({ files: expected }: Listing): void {
     const neededFrom = Math.min(...newestSnapshots(this.#files));
     const sizes = new Map(this.#files.map(({ number, bytes }) => [number, bytes]));
     for (const [number, bytes] of expected) {
@@ -114,7 +116,9 @@ export class JournalReader {
 
   #onDamage(file: StoredFile, { path, offset, skippedBytes, kind }: Damage): void {
     const text = `${path} ${DAMAGE_TEXTS[kind]} at byte ${offset}: skipping ${skippedBytes} bytes`;
-    const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && file.bytes % PAGE_BYTES === 0;
+    // the manifest shows if a file has lost more than a write that was never acknowledged
+    const mayBeInterrupted = (this.#awaitedSync && file.kind === 'log') || file.bytes % PAGE_BYTES === 0;
+    const wasInterrupted = kind === 'torn' && file.kind !== 'snapshot' && mayBeInterrupted;
     this.#damagedPlaces++;
     this.#hasLostRecords ||= !wasInterrupted;
     if (!wasInterrupted) this.unreadable.add(path);

@@ -14,31 +14,48 @@ const FILES_MAX = 100;
 
 export type FileSize = readonly [number: number, bytes: number];
 
+export interface Listing {
+  readonly files: readonly FileSize[];
+  /** The process ran with `--fsync always`, so it has acknowledged nothing that was not on the disk. */
+  readonly awaitedSync: boolean;
+}
+
+const NOTHING: Listing = { files: [], awaitedSync: false };
+
 export class Manifest {
   readonly #path: string;
   readonly #scope: JournalScope;
+  readonly #awaitedSync: boolean;
   #text = '';
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(directory: string, { cluster, slots }: JournalScope) {
+  constructor(directory: string, { cluster, slots }: JournalScope, awaitsSync: boolean) {
+    this.#awaitedSync = awaitsSync;
     this.#path = join(directory, FILE);
     this.#scope = { cluster, slots };
   }
 
   /** Empty if the file is missing or unreadable, or was left by another cluster. */
-  read(): readonly FileSize[] {
+  read(): Listing {
     try {
-      const { cluster, slots, files } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
-      if (cluster !== this.#scope.cluster || slots !== this.#scope.slots) return [];
-      return files.map(([number, bytes]: FileSize) => [Number(number), Number(bytes)]);
+      const { cluster, slots, files, awaitedSync } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
+      if (cluster !== this.#scope.cluster || slots !== this.#scope.slots) return NOTHING;
+      return {
+        files: files.map(([number, bytes]: FileSize) => [Number(number), Number(bytes)]),
+        awaitedSync: awaitedSync === true,
+      };
     } catch {
-      return [];
+      return NOTHING;
     }
   }
 
   /** Never fails, because an older manifest only notices less. */
   write(files: readonly FileSize[]): Promise<void> {
-    const text = JSON.stringify({ ...this.#scope, files: files.slice(-FILES_MAX) }).padEnd(FILE_BYTES);
+    const text = JSON.stringify({
+      ...this.#scope,
+      awaitedSync: this.#awaitedSync,
+      files: files.slice(-FILES_MAX),
+    }).padEnd(FILE_BYTES);
     if (text === this.#text) return this.#writing;
     this.#text = text;
     const options = { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 };
