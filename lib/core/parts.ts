@@ -196,6 +196,7 @@ export class Parts implements ClusterParts {
       wasTroubledWithin: (ms) => this.presence.wasTroubledWithin(ms),
       isRefusing: (peer) => this.network.isRefusing(peer),
       isSuspected: (peer) => this.membership.get(peer)?.state === 'suspect',
+      isReplaced: (peer) => this.membership.isReplaced(peer),
       onLeaseLost: () => this.publishRouter.expireAll(),
       deliver: (channel, entries) => {
         this.feeds.onEntries(channel.name, entries);

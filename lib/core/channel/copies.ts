@@ -21,7 +21,7 @@ const ONE_ZONE_LEFT =
   'this node reaches no other zone, so it acknowledges messages that only its own zone holds; ' +
   'check the nodes in the other zones, and the network between the zones';
 
-type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected' | 'warn'>;
+type CopiesPorts = Pick<ChannelsPorts, 'isRefusing' | 'isSuspected' | 'isReplaced' | 'warn'>;
 
 export class Copies {
   readonly self: LivePeer;
@@ -312,6 +312,14 @@ export class Copies {
     const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
     const away = new Set(members.map(({ id }) => id).filter((id) => !live.has(id)));
     return away.size >= Math.max(2, this.#options.acks);
+  }
+
+  /** Each member that is away has been replaced by a new node, so what only they held will not come back. */
+  get expectsNoReturn(): boolean {
+    const members = [...(this.#table?.members ?? []), ...(this.#nextTable?.members ?? [])];
+    const isHere = (id: NodeId): boolean =>
+      id === this.self.id || (this.#peers.get(id)?.isLive === true && !this.#ports.isSuspected(id));
+    return members.every(({ id }) => isHere(id) || this.#ports.isReplaced?.(id) === true);
   }
 
   /** With `copies` 1: whether the slot's only holder has failed, so that waiting for its entries is useless. */

@@ -227,7 +227,7 @@ export class Owner {
   /** Whether nodes that are away may hold a clearing that came between the known message and the first try of a publish. */
   #mayBeFreed(channel: Channel, known: OtherEntry, firstTriedAt: number): boolean {
     const { mayLackEntries, mayBeSplit, mayBeSplitting } = this.#copies;
-    if (!mayLackEntries && !mayBeSplitting) return false;
+    if ((!mayLackEntries && !mayBeSplitting) || this.#copies.expectsNoReturn) return false;
     // while this node has been the owner, only the other side of a split can have cleared the channel unseen
     const mayMissClearing = ({ log }: ChannelPart): boolean => !log.isOwn || mayBeSplit || mayBeSplitting;
     if (known === 'removed') return channel.parts.some(mayMissClearing);

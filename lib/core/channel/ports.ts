@@ -39,6 +39,8 @@ export interface ChannelsPorts {
   isRefusing(peer: NodeId): boolean;
   /** The node does not answer, but is not declared failed yet. */
   isSuspected(peer: NodeId): boolean;
+  /** The node has failed, and a later one with another identity has its address, as after the loss of its disk. */
+  isReplaced?(peer: NodeId): boolean;
   /** The publishes that wait on this node have waited through a stall or a cut, and must not be applied. */
   onLeaseLost?(): void;
   /** Readers of a channel that this node serves must get these committed messages, in this order. */

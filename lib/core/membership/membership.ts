@@ -174,6 +174,16 @@ export class Membership {
     return this.#view.entries.filter((entry) => entry.live && entry.record.url === member.record.url).length;
   }
 
+  /** Whether the member has failed, and one later member has its URL. Workers that share a URL do not replace each other. */
+  isReplaced(id: NodeId): boolean {
+    const member = this.#view.get(id);
+    if (member === undefined || member.live) return false;
+    const [successor, ...others] = this.#view.entries.filter(
+      ({ live, record }) => live && record.url === member.record.url,
+    );
+    return successor !== undefined && others.length === 0 && successor.record.generation > member.record.generation;
+  }
+
   /** The members for the slot table: alive and draining ones, and failed ones until they are forgotten. */
   provisioned(): readonly TableMember[] {
     return this.#view.provisioned();
