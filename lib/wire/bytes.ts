@@ -99,6 +99,13 @@ export class ByteReader {
     return this.#at === this.buffer.length;
   }
 
+  /** A copy of all remaining bytes. */
+  protected remainder(): Uint8Array {
+    const rest = new Uint8Array(this.buffer.subarray(this.#at));
+    this.#at = this.buffer.length;
+    return rest;
+  }
+
   protected byte(): number {
     const byte = this.buffer[this.#at++];
     if (byte === undefined) malformed('end');

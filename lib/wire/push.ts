@@ -222,8 +222,7 @@ class PartReader extends ByteReader {
     if (from < 1 || upto < from - 1 || count > upto - from + 1) malformed('range');
     const writer = hasWriter ? { node: this.text(64) as NodeId, generation: this.uint() } : null;
     const run = { slot, log, from, upto, count, writer };
-    const evicted = this.#rest(() => this.byte());
-    return evicted.length === 0 ? run : { ...run, evicted: Uint8Array.from(evicted) };
+    return this.atEnd ? run : { ...run, evicted: this.remainder() };
   }
 
   removed(): Removed {

@@ -275,7 +275,8 @@ export class ChannelStore {
 
   /** Entries up to this stamp were removed before they came here. */
   onMissed(channel: Channel, stamp: number): void {
-    if (stamp <= this.closed.of(channel.slot.number)) this.#ports.onLate?.(channel, undefined);
+    const closed = this.closed.of(channel.slot.number);
+    if (closed > 0 && stamp <= closed) this.#ports.onLate?.(channel, undefined);
   }
 
   /**
