@@ -4,7 +4,7 @@ import { currentRecords, type JournalFile, newestSnapshots } from '../../core/ch
 import { journalFile, journalFilesIn } from './directory.js';
 import type { Header, JournalScope } from './header.js';
 import { Format1Converter } from './legacy.js';
-import type { Listing } from './manifest.js';
+import type { ManifestContent } from './manifest.js';
 import { type Damage, readHeader, recordsOf } from './records.js';
 
 /** The last record of a snapshot. As a part of a push its length would be too long, so it cannot be mistaken for one. */
@@ -83,14 +83,14 @@ export class JournalReader {
     return this.#salvages && this.#hasLostRecords;
   }
 
-  /** The oldest file first. Warns about damage. `listing`: the content of the manifest. */
-  *records(listing: Listing): Generator<Uint8Array> {
-    this.#awaitedSync = listing.awaitedSync;
-    this.#checkNothingIsMissing(listing);
+  /** The oldest file first. Warns about damage. */
+  *records(manifest: ManifestContent): Generator<Uint8Array> {
+    this.#awaitedSync = manifest.awaitedSync;
+    this.#checkNothingIsMissing(manifest);
     yield* currentRecords(this.#files, (file) => (file.kind === 'snapshot' ? this.#snapshot(file) : this.#read(file)));
   }
 
-  #checkNothingIsMissing({ files: expected }: Listing): void {
+  #checkNothingIsMissing({ files: expected }: ManifestContent): void {
     const neededFrom = Math.min(...newestSnapshots(this.#files));
     const sizes = new Map(this.#files.map(({ number, bytes }) => [number, bytes]));
     for (const [number, bytes] of expected) {

@@ -14,13 +14,13 @@ const FILES_MAX = 100;
 
 export type FileSize = readonly [number: number, bytes: number];
 
-export interface Listing {
+export interface ManifestContent {
   readonly files: readonly FileSize[];
   /** The process ran with `--fsync always`, so it has acknowledged nothing that was not on the disk. */
   readonly awaitedSync: boolean;
 }
 
-const NOTHING: Listing = { files: [], awaitedSync: false };
+const NOTHING: ManifestContent = { files: [], awaitedSync: false };
 
 export class Manifest {
   readonly #path: string;
@@ -36,7 +36,7 @@ export class Manifest {
   }
 
   /** Empty if the file is missing or unreadable, or was left by another cluster. */
-  read(): Listing {
+  read(): ManifestContent {
     try {
       const { cluster, slots, files, awaitedSync } = JSON.parse(readFileSync(this.#path, 'utf8').trim());
       if (cluster !== this.#scope.cluster || slots !== this.#scope.slots) return NOTHING;
