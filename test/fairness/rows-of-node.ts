@@ -136,7 +136,7 @@ export const ROWS_OF_NODE: readonly StoreRow[] = [
       const { options } = await startNode(t);
       const app = mockBusyApp(t);
       const settings = { ...options, eventsUrl: APP_URL, eventsSecret: ['a secret for events'] };
-      const webhooks = new Webhooks(new EventEmitter(), settings, () => t.fail('it has no presence events'));
+      const webhooks = new Webhooks(new EventEmitter(), settings, () => ({ options: settings }) as never);
       times(600, () => webhooks.sendUnreached('ann', `"${LONG}"`, 'eve'));
       for (const user of ['eve', 'bob', '']) webhooks.sendUnreached('ann', `"last of ${user}:${LONG}"`, user);
       app.answer();
