@@ -38,6 +38,8 @@ interface OpenRun {
   readonly log: SlotLog | null;
   readonly upto: number;
   left: number;
+  /** This node has all of it already. */
+  readonly isRepeat: boolean;
 }
 
 export class Receiver {
@@ -87,8 +89,8 @@ export class Receiver {
   }
 
   /**
-   * Stores what is new in a push, or in a journal record if `peer` is null. Returns the bytes for the journal, which lack
-   * the values that this node has refused, because it would accept them from there.
+   * Stores what is new in a push, or in a journal record if `peer` is null. Returns the bytes for the journal. They lack
+   * repeated entries, and the values that this node has refused, because it would accept those from there.
    * @throws an error if the bytes are malformed or contradict what is held; then the link must be closed
    */
   push(peer: Peer | null, pushed: Uint8Array, now: number): Uint8Array[] {
@@ -102,10 +104,16 @@ export class Receiver {
       const length = at + HEAD_BYTES <= bytes.length ? lengthAt(bytes, at) : 0;
       if (length <= HEAD_BYTES || at + length > bytes.length) malformed('length of a part');
       const part = partAt(bytes, at);
-      if (part === PART.entry) this.#receiveEntry(peer, bytes, at, now);
-      else if (part === PART.run) this.#openRun(peer, readRun(bytes, at, length), now);
-      else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
-      else if (!this.#receiveKept(peer, bytes, at, now)) {
+      let isNews = true;
+      if (part === PART.entry) {
+        isNews = !this.#isInRepeatedRun;
+        this.#receiveEntry(peer, bytes, at, now);
+      } else if (part === PART.run) {
+        this.#openRun(peer, readRun(bytes, at, length), now);
+        isNews = !this.#isInRepeatedRun;
+      } else if (part === PART.removed) this.#learn(peer, readFacts(bytes, at, length), now);
+      else isNews = this.#receiveKept(peer, bytes, at, now);
+      if (!isNews) {
         if (at > storedFrom) stored.push(bytes.subarray(storedFrom, at));
         storedFrom = at + length;
       }
@@ -114,6 +122,10 @@ export class Receiver {
     this.#store.deduplicator.hideDuplicatesOfRemoved(now);
     if (storedFrom < bytes.length) stored.push(storedFrom === 0 ? bytes : bytes.subarray(storedFrom));
     return stored;
+  }
+
+  get #isInRepeatedRun(): boolean {
+    return this.#run?.isRepeat === true;
   }
 
   #receiveEntry(peer: Peer | null, bytes: Buffer, at: number, now: number): void {
@@ -160,6 +172,7 @@ export class Receiver {
     if (this.#acceptsHoles) this.#bridge(number, id, from, writer, now);
     const slot = this.#store.slot(number);
     const log = slot.findLog(id) ?? (writer === null ? null : this.#store.addLog(id, slot, writer, now));
+    const isRepeat = log !== null && log.writer !== null && upto <= log.end && evicted === undefined;
     if (log !== null && writer !== null) {
       if (log.writer === null) log.setWriter(writer);
       else if (log.writer.node !== writer.node || log.writer.generation !== writer.generation)
@@ -173,7 +186,7 @@ export class Receiver {
       log.skipTo(upto);
       this.#recordSender(peer, log, upto, now);
     }
-    if (count > 0) this.#run = { log, upto, left: count };
+    if (count > 0) this.#run = { log, upto, left: count, isRepeat };
   }
 
   #refuse(peer: Peer | null, slot: Slot, log: LogId, end: number): void {
