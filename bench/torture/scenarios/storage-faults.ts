@@ -87,6 +87,8 @@ export class StorageFaults {
       const code = await this.#fillUntilEnded(node);
       expect(code === 1, `ended with ${code}`);
       this.#machines.hasBallast = false;
+      // the node joins and dies again, so the others never know for long that it is down
+      const endJoins = this.#users.onOutage('unsettled', [node.name]);
       const before = disk.files;
       // it may start, but has to stop as soon as it gets a message
       const started = await this.#restart(node).catch((error: Error) => {
@@ -96,8 +98,10 @@ export class StorageFaults {
         await Promise.race([started.exited, pause(STAYS_UP_MS)]);
         await started.kill();
       }
-      const added = disk.files.filter((name) => !before.includes(name));
-      expect(disk.files.length <= before.length, `left ${added} behind`);
+      // with the room of its reserve it may store messages and snapshots; only a kill may leave an unfinished one
+      const wasKilled = started !== undefined && (await started.exited) !== 1;
+      const added = disk.files.filter((name) => !before.includes(name) && !/^history-\d+\.log$/.test(name));
+      expect(wasKilled || added.length === 0, `left ${added} behind`);
       disk.free(LITTLE_ROOM_BYTES);
       const cramped = await this.#restart(node).catch(() => undefined);
       await pause(STAYS_UP_MS);
@@ -105,6 +109,7 @@ export class StorageFaults {
       disk.free();
       this.#machines.hasBallast = true;
       if (!cramped?.isLive) await this.#restart(node);
+      await endJoins();
     });
     return `full disk of ${node.name}`;
   }
@@ -132,8 +137,8 @@ export class StorageFaults {
     await pause(HANG_SEEN_MS);
     this.#diskOf(node).setDelays(USUAL_DELAYS);
     const metrics = await (await fetch(`${node.url}/metrics`)).text();
-    const shown = Number(/^halod_disk_sync_seconds (\S+)/m.exec(metrics)?.[1]);
-    if (!(shown > 1)) this.failures.push(`hung-fsync: the metric of ${node.name} is ${shown}`);
+    const shown = /^halod_disk_sync_seconds (\S+)/m.exec(metrics)?.[1] ?? `missing in ${metrics.slice(0, 200)}`;
+    if (!(Number(shown) > 1)) this.failures.push(`hung-fsync: the metric of ${node.name} is ${shown}`);
     if (syncMs === HANG_MS.long) {
       await until(`${node.name} stops while its fsync hangs`, STOP_TIMEOUT_MS, () => !node.isLive);
       await this.#restart(node);
