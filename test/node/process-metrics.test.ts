@@ -30,7 +30,6 @@ test('the first scrape does not make V8 discard compiled loops', async (t) => {
   const program = `
     import { createNode } from '${new URL('../../lib/index.js', import.meta.url)}';
     const node = await createNode({ port: 0 });
-    await import('prom-client');
     await fetch(node.url + '/v1/cluster');
     function sum(numbers) {
       let all = 0;

@@ -1,5 +1,5 @@
 /** The metrics of the groups that this node owns. Without such a group, nothing is asked. */
-import type { Counter, Gauge, Registry } from 'prom-client';
+import { Counter, Gauge, type Registry } from 'prom-client';
 import { waitAtMost } from '../../wire/consumer.js';
 import { GROUP_PREFIX, type GroupInfo } from '../../wire/groups.js';
 import type { NodeContext } from '../node-context.js';
@@ -14,15 +14,10 @@ export const GROUP_METRICS = [
 ] as const;
 
 /** Returns a function that brings them up to date. */
-export function addGroupMetrics(
-  context: NodeContext,
-  registry: Registry,
-  counter: typeof Counter,
-  gauge: typeof Gauge,
-) {
+export function addGroupMetrics(context: NodeContext, registry: Registry) {
   const metrics = GROUP_METRICS.map(([name, help, field]) => {
     const options = { name, help, registers: [registry], labelNames: ['group'] };
-    return { metric: name.endsWith('_total') ? new counter(options) : new gauge(options), field };
+    return { metric: name.endsWith('_total') ? new Counter(options) : new Gauge(options), field };
   });
   const latest = new Map<string, GroupInfo>();
   return async (): Promise<void> => {

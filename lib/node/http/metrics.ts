@@ -1,5 +1,5 @@
 /** `GET /metrics`: the node's metrics as Prometheus text. Those of Node.js are collected from the first request on. */
-import type { Counter, Gauge, Registry } from 'prom-client';
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import type { ChannelStats } from '../../core/api.js';
 import { DISK_BUDGET_FACTOR } from '../../core/channel/compaction.js';
 import { addGroupMetrics, GROUP_METRICS } from '../groups/group-metrics.js';
@@ -93,39 +93,31 @@ export const METRIC_NAMES: readonly string[] = [
   'halod_settings_differ',
 ];
 
-/**
- * Loading blocks for tens of milliseconds, so it is done before clients connect. So is the first count: it changes the `value` of
- * an object that shares its hidden class with the results of iterators, and V8 then discards all compiled code that has a `for…of`.
- */
-async function loadLibrary(): Promise<void> {
-  const { Counter } = await import('prom-client');
-  new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
-}
+// The first count changes the `value` of an object that shares its hidden class with the results of iterators, and V8 then discards
+// all compiled code that has a `for…of`. So it is done before clients connect.
+new Counter({ name: 'first', help: 'Never reported', registers: [] }).inc();
 
 export class Metrics {
   readonly #context: NodeContext;
-  #registry: Promise<Registry> | null = null;
+  #registry: Registry | null = null;
   /** Copies the current values into the registry. */
   #collect: () => void = () => {};
   #collectGroups = async (): Promise<void> => {};
 
   constructor(context: NodeContext) {
     this.#context = context;
-    // a failure shows at the first request
-    loadLibrary().catch(() => undefined);
   }
 
   /** The text and its content type. */
   async render(): Promise<{ readonly text: string; readonly type: string }> {
     this.#registry ??= this.#create();
-    const registry = await this.#registry;
+    const registry = this.#registry;
     await this.#collectGroups();
     this.#collect();
     return { text: await registry.metrics(), type: registry.contentType };
   }
 
-  async #create(): Promise<Registry> {
-    const { Counter, Gauge, Registry, collectDefaultMetrics } = await import('prom-client');
+  #create(): Registry {
     const registry = new Registry();
     const registers = [registry];
     collectDefaultMetrics({ register: registry });
@@ -171,9 +163,9 @@ export class Metrics {
       'Number of nodes that the cluster needs; every node reports the same value',
     );
     const ready = gauge('halod_ready', '1 while this node serves clients');
-    this.#addSources(registry, Counter, Gauge);
-    this.#addSettings(registry, Gauge);
-    this.#collectGroups = addGroupMetrics(this.#context, registry, Counter, Gauge);
+    this.#addSources(registry);
+    this.#addSettings(registry);
+    this.#collectGroups = addGroupMetrics(this.#context, registry);
     this.#collect = () => {
       const { core, stats, options } = this.#context;
       // prom-client can only add to a counter, so start from 0 each time
@@ -207,8 +199,8 @@ export class Metrics {
     return registry;
   }
 
-  #addSettings(registry: Registry, gauge: typeof Gauge): void {
-    const metric: Gauge = new gauge({
+  #addSettings(registry: Registry): void {
+    const metric: Gauge = new Gauge({
       name: 'halod_settings_differ',
       help: 'Live members that differ from this node in a setting',
       registers: [registry],
@@ -219,7 +211,7 @@ export class Metrics {
     });
   }
 
-  #addSources(registry: Registry, counter: typeof Counter, gauge: typeof Gauge): void {
+  #addSources(registry: Registry): void {
     for (const [name, help, from] of FROM_SOURCES) {
       const collect = (): void => {
         metric.reset();
@@ -229,7 +221,7 @@ export class Metrics {
         }
       };
       const options = { name, help, registers: [registry], labelNames: ['source'], collect };
-      const metric = name.endsWith('_total') ? new counter(options) : new gauge(options);
+      const metric = name.endsWith('_total') ? new Counter(options) : new Gauge(options);
     }
   }
 }
