@@ -1,4 +1,5 @@
 /** Measures history as a node would hold it, without keeping the messages. */
+import { bufferOver } from '../wire/bytes.js';
 import { STAMPS_PER_MS } from '../wire/entry-bytes.js';
 import { lengthAt, PART, partAt } from '../wire/entry-head.js';
 import { EntryReader } from '../wire/entry-reader.js';
@@ -42,7 +43,7 @@ export class BackupContent {
   }
 
   add(record: Uint8Array): void {
-    const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
+    const bytes = bufferOver(record);
     try {
       for (let at = 0; at < bytes.length && lengthAt(bytes, at) > HEAD_BYTES; at += lengthAt(bytes, at)) {
         const part = partAt(bytes, at);

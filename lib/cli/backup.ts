@@ -10,7 +10,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfSlots } from '../core/channel/journal-layout.js';
 import { joinRevocations } from '../node/auth/revocation-file.js';
 import { type EndMark, endMarkOf, type LackingNode } from '../node/store/backup-file.js';
-import { syncToDisk } from '../node/store/directory.js';
+import { syncDirectory } from '../node/store/directory.js';
 import { headerOf } from '../node/store/header.js';
 import { Format1Converter } from '../node/store/legacy.js';
 import { frameOf } from '../node/store/records.js';
@@ -166,8 +166,7 @@ async function intoFile(name: string, fill: (write: Write) => Promise<EndMark>):
       .then((end) => handle.sync().then(() => end))
       .finally(() => handle.close());
     await rename(unfinished, file);
-    // Windows cannot sync a directory
-    if (process.platform !== 'win32') await syncToDisk(dirname(file));
+    await syncDirectory(dirname(file));
     return end;
   });
 }

@@ -4,7 +4,7 @@ import { chmod, copyFile, mkdir, rename, truncate } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { joinRevocations, RevocationFile } from '../node/auth/revocation-file.js';
 import { type EndMark, hasEndMark, parseEndMark } from '../node/store/backup-file.js';
-import { checkFormat, journalFile, journalFilesIn, syncToDisk } from '../node/store/directory.js';
+import { checkFormat, journalFile, journalFilesIn, syncDirectory, syncToDisk } from '../node/store/directory.js';
 import type { Header } from '../node/store/header.js';
 import { Format1Converter } from '../node/store/legacy.js';
 import { lockDirectory } from '../node/store/lock.js';
@@ -136,5 +136,5 @@ async function copyInto(data: string, { file, header, end, historyBytes }: Backu
     await new RevocationFile(data, () => joinRevocations([stored, end.revocations!])).save();
   }
   await rename(`${path}.new`, path);
-  await syncToDisk(data);
+  await syncDirectory(data);
 }
