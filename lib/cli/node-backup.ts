@@ -48,8 +48,8 @@ export class NodeBackup {
   }
 
   async #next(): Promise<Uint8Array | null> {
-    const silence = new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
-    const timer = setTimeout(() => this.#abort.abort(silence), REQUEST_TIMEOUT_MS);
+    const silence = (): Error => new Error(`no answer within ${REQUEST_TIMEOUT_MS / 1_000} s`);
+    const timer = setTimeout(() => this.#abort.abort(silence()), REQUEST_TIMEOUT_MS);
     try {
       return (await this.#records.next()).value ?? null;
     } catch (error) {
