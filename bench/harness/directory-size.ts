@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** 0 if there is no such directory. */
+/** Returns 0 if the directory does not exist. */
 export function directoryBytes(directory: string): number {
   if (!existsSync(directory)) return 0;
   const sizes = readdirSync(directory).map((name) => statSync(join(directory, name), { throwIfNoEntry: false })?.size);

@@ -164,7 +164,7 @@ test.serial('with one of three nodes down a backup is whole, and names that node
 
 type Answer = (response: ServerResponse, frames: Buffer[], cluster: { iteration: string }) => void;
 
-/** Stands in for a single node, and lets `answer` reply to the request that follows the survey. */
+/** A fake single node. `answer` handles the first request after the survey. */
 async function standIn(t: ExecutionContext, answer: Answer): Promise<string> {
   const node = await startNode(t);
   await fill(t, node);

@@ -18,7 +18,7 @@ async function open(t: ExecutionContext, from: number, to: number) {
 
 // one test, because it changes the clock of the process
 testWithOpenssl(
-  'a certificate is used within its dates, and outside them only if there is no better one',
+  'a certificate that has expired or is not valid yet is used only if there is no valid one',
   async (t) => {
     mock.timers.enable({ apis: ['setInterval'] });
     t.teardown(() => mock.reset());

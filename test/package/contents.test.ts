@@ -67,7 +67,7 @@ test('Docker gets the sources, and no stray file', async (t) => {
   const isSent = (path: string): boolean => lines.findLast((line) => matches(line, path))?.startsWith('!') ?? true;
   const sources = ['package-lock.json', 'lib/index.ts', 'lib/cli/main.ts', 'lib/console/assets/index.html'];
   t.deepEqual(sources.filter(isSent), sources);
-  // in lib, a file without an extension cannot be told from a folder; it reaches the build, but not the package
+  // in lib, a file without an extension looks like a folder, so it is sent to the build; it is still not packed
   t.deepEqual(STRAY.filter(isSent), ['lib/api', 'lib/data/history-1']);
 });
 

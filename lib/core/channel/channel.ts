@@ -226,7 +226,7 @@ export class Channel {
     return this.#isBeingTakenOver;
   }
 
-  /** The key in `UserBytes` of the only user who has written to the channel; −1 if there is no such user. */
+  /** If exactly one user has written to the channel, that user's key in `UserBytes`; otherwise −1. */
   get soleUser(): number {
     return this.#soleUser;
   }

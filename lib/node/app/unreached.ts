@@ -27,7 +27,7 @@ const RECEIPTS_CHANNEL = '#unreached';
 /** This many receipts of the greatest length fit into the data of one message. */
 const RECEIPTS_PER_MESSAGE = 40;
 const TICK_MS = 200;
-/** The JSON of the awaited messages. A message for whose sender there is no room is reported without waiting for a receipt. */
+/** Limits the JSON of the awaited messages. Once a sender's share is used up, its messages are reported without waiting. */
 const AWAITED_CHARS_MAX = 32 * 1024 * 1024;
 
 export class Unreached implements CommitWatcher {

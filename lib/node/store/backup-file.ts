@@ -23,7 +23,7 @@ export interface BackupSource {
   /** The node has entries that are on their way to the holders of their slots, and leaves them out once they have arrived. */
   readonly isHandingOver: boolean;
   readonly whenShort: StorageOptions['whenShort'];
-  /** Former members that failed together, and were so many that they may have had all copies of a message. */
+  /** Former members that failed together, in numbers large enough to have held every copy of a message. */
   readonly lost: readonly LackingNode[];
 }
 
